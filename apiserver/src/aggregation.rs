@@ -60,6 +60,7 @@ async fn collect(server: &Server) -> Answer<()> {
             name: &name,
             dry_run: DryRun::No,
             warnings: &warnings,
+            options: None,
             noted: Noted::Nobody,
         };
         let changed = server.registry.change(&call, Part::Main, |old| {

@@ -298,6 +298,7 @@ async fn change(
         name,
         dry_run: DryRun::No,
         warnings: &warnings,
+        options: None,
         noted: Noted::Manager("kube-apiserver"),
     };
     let changed = server.registry.change(&call, part, |old| {
@@ -322,7 +323,7 @@ pub(crate) async fn wait_until_served(
     let Some(stored) = got.stored else { return Ok(None) };
     let object = stored::decode(&stored.value, stored.mod_revision)?;
     let kinds = custom::kinds(&object, stored.mod_revision, None);
-    if !kinds.iter().any(|kind| kind.version == version) {
+    if !kinds.iter().any(|kind| kind.is_served() && kind.version == version) {
         return Ok(None);
     }
     let begun = Instant::now();

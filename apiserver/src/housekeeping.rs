@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   prepare ─► default namespaces, roles, classes: those that are missing, together
-//!           ─► roles, bindings, pods read and followed ─► ready
+//!           ─► roles, bindings, pods, webhooks and policies read and followed ─► ready
 //!           ─► rules of roles that collect others' ([`crate::aggregation`])
 //!           ─► the `kubernetes` service and its endpoints; events beyond an hour go by their lease
 //!           ─► every five minutes: what was written five minutes ago is compacted; what caches hold for
@@ -27,6 +27,7 @@ use kstore_objects::status::Status;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
+use crate::admission::dynamic;
 use crate::auth::lookup::Answer;
 use crate::auth::node::read_of_pods;
 use crate::auth::rbac::PolicyKind;
@@ -68,7 +69,9 @@ async fn keep(server: Arc<Server>) {
     }
     let mut tasks = tokio::task::JoinSet::new();
     let mut read = Vec::new();
-    for followed in FOLLOWED {
+    for followed in
+        FOLLOWED.into_iter().chain(dynamic::RESOURCES.map(|name| (dynamic::GROUP, name)))
+    {
         let (done, is_read) = oneshot::channel();
         tasks.spawn(follow(Arc::clone(&server), followed, done));
         read.push(is_read);
@@ -80,6 +83,7 @@ async fn keep(server: Arc<Server>) {
         // It fails only if the task ended, and those do not.
         drop(is_read.await);
     }
+    server.registry.admission.mark_read();
     server.ready.store(true, Ordering::Release);
     tasks.spawn(service::keep(Arc::clone(&server)));
     tasks.spawn(compact(Arc::clone(&server)));
@@ -197,6 +201,7 @@ async fn follow_once(
     for key in gone {
         server.take(kind, &key, None);
     }
+    server.registry.admission.followed(kind, listed.revision);
     if let Some(done) = done.take() {
         // Nobody listens any more when the server stops.
         let _unheard = done.send(());
@@ -210,6 +215,7 @@ async fn follow_once(
                 None => known.remove(&change.key),
             };
             server.take(kind, &change.key, change.value.as_ref());
+            server.registry.admission.followed(kind, change.revision);
         }
     }
     Ok(())
@@ -219,9 +225,9 @@ impl Server {
     /// Takes over how an object stands.
     fn take(&self, kind: &Kind, key: &Bytes, value: Option<&Bytes>) {
         let which = PolicyKind::of_resource(&kind.resource);
-        let object = value.and_then(|value| match which {
-            Some(_) => object_of(kind, value, 0).ok(),
-            None => part_of_pod(kind, value),
+        let object = value.and_then(|value| match &*kind.resource {
+            "pods" => part_of_pod(kind, value),
+            _ => object_of(kind, value, 0).ok(),
         });
         let text = String::from_utf8_lossy(key);
         let own = text.strip_prefix(&prefix(kind, "")).unwrap_or_default();
@@ -233,6 +239,9 @@ impl Server {
                 if which == PolicyKind::ClusterRole {
                     self.roles_changed.notify_one();
                 }
+            }
+            None if kind.group == dynamic::GROUP => {
+                self.registry.admission.take(&kind.resource, name, object.as_ref());
             }
             None => {
                 self.access.change_nodes(|nodes| nodes.apply_pod(object.as_ref(), namespace, name))
@@ -255,6 +264,7 @@ async fn forget_unused(server: Arc<Server>) {
         server.registry.forms.forget_unused();
         server.registry.traits.forget_unused();
         server.registry.trees.forget_unused();
+        server.registry.converters.clear();
         for custom in server.registry.catalogue().iter().filter_map(|kind| kind.custom()) {
             custom.definition.forget_unused();
         }

@@ -20,6 +20,7 @@ pub mod housekeeping;
 pub mod http;
 mod managers;
 mod openapi;
+mod outbound;
 mod registry;
 pub mod server;
 pub mod storage;

@@ -11,12 +11,13 @@ use kstore_kinds::{Catalogue, Choice};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::access::Access;
+use crate::admission::dynamic::Configuration;
 use crate::auth::authentication::{Anonymous, Tokens};
 use crate::http::budget::Budget;
 use crate::http::counts::Counts;
 use crate::managers::Trackers;
 use crate::openapi::Published;
-use crate::registry::{Cache, EventLeases, Feeds, Registry, Turns};
+use crate::registry::{Cache, Converters, EventLeases, Feeds, Registry, Turns};
 use crate::storage::Storage;
 
 /// What an API server is made of.
@@ -125,6 +126,8 @@ impl Server {
             network,
             event_leases: EventLeases::default(),
             left_out: rules.left_out,
+            admission: Configuration::default(),
+            converters: Converters::default(),
             feeds: Feeds::default(),
             turns: Turns::default(),
             trackers: Trackers::default(),
@@ -132,6 +135,7 @@ impl Server {
             traits: Cache::default(),
             trees: Cache::default(),
             large_writes: Semaphore::new(1),
+            large_writes_with_webhooks: Semaphore::new(4),
             trees_of_lists: Semaphore::new(1),
             catalogue: RwLock::new(Catalogue::serving(&rules.served)),
         };

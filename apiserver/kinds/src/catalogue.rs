@@ -13,6 +13,8 @@ pub struct Catalogue {
     kinds: Vec<Arc<Kind>>,
     /// Places of the kinds, sorted by the names of their paths.
     by_path: Vec<usize>,
+    /// Versions of custom resources that no client may ask for. Webhooks and managers of fields may still name them.
+    unserved: Vec<Arc<Kind>>,
 }
 
 impl Catalogue {
@@ -56,9 +58,10 @@ impl Catalogue {
     }
 
     fn of(kinds: Vec<Arc<Kind>>) -> Self {
+        let (kinds, unserved): (Vec<_>, _) = kinds.into_iter().partition(|kind| kind.is_served());
         let mut by_path: Vec<usize> = (0..kinds.len()).collect();
         by_path.sort_by_key(|at| path(&kinds[*at]));
-        Self { kinds, by_path }
+        Self { kinds, by_path, unserved }
     }
 
     /// Every resource, in the order of discovery.
@@ -80,6 +83,15 @@ impl Catalogue {
         let same =
             |own: &&Arc<Kind>| (&*own.group, &*own.version, &*own.kind) == (group, version, kind);
         self.kinds.iter().find(same)
+    }
+
+    /// A resource in all its versions and groups, served or not.
+    #[must_use]
+    pub fn versions_of(&self, kind: &Kind) -> Vec<Arc<Kind>> {
+        let is_same = |other: &&Arc<Kind>| {
+            other.resource == kind.resource && other.stored_under == kind.stored_under
+        };
+        self.kinds.iter().chain(&self.unserved).filter(is_same).cloned().collect()
     }
 
     /// A resource in the version that clients prefer.

@@ -11,7 +11,7 @@ use kstore_objects::schema::{self, TypeId};
 use kstore_objects::status::Resource;
 use serde_json::Value;
 
-use crate::custom::{Custom, settle_metadata};
+use crate::custom::{Custom, Definition, settle_metadata};
 use crate::row::{Column, Of, Row, Scope, Subresource, Verb};
 
 /// A name: part of the program for built-in resources.
@@ -370,6 +370,29 @@ impl Kind {
                 fill_times(value, rest, now);
             }
         }
+    }
+
+    /// Whether clients may ask for this version.
+    #[must_use]
+    pub fn is_served(&self) -> bool {
+        self.custom.as_ref().is_none_or(|custom| custom.is_served)
+    }
+
+    /// Its definition, if a webhook converts between its versions. The conversions of this type do not apply then.
+    #[must_use]
+    pub fn converted_by_webhook(&self) -> Option<&Definition> {
+        Some(&*self.custom.as_ref()?.definition).filter(|definition| definition.webhook.is_some())
+    }
+
+    /// An object of this version in another version of the same resource.
+    #[must_use]
+    pub fn convert(&self, object: &Object, to: &Self) -> Object {
+        if let Some(custom) = &to.custom {
+            return custom.adopt(object);
+        }
+        let mut converted = self.as_stored(object).into_owned();
+        to.from_stored(&mut converted);
+        converted
     }
 
     /// An object of this version as the one that is stored.

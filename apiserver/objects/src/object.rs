@@ -101,6 +101,22 @@ pub fn set_default(object: &mut Object, path: &[&str], value: impl Into<Value>) 
     }
 }
 
+/// How long the text of an object is at least.
+#[must_use]
+pub fn least_bytes(object: &Object) -> usize {
+    fn of(value: &Value) -> usize {
+        match value {
+            Value::Object(members) => {
+                members.iter().map(|(name, inner)| name.len() + 4 + of(inner)).sum()
+            }
+            Value::Array(items) => items.iter().map(|item| 1 + of(item)).sum(),
+            Value::String(text) => text.len() + 2,
+            _ => 1,
+        }
+    }
+    object.iter().map(|(name, value)| name.len() + of(value)).sum()
+}
+
 /// Takes the value at a path away.
 pub fn remove(object: &mut Object, path: &[&str]) -> Option<Value> {
     let (last, before) = path.split_last()?;

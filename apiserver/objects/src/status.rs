@@ -3,6 +3,7 @@
 //! Clients decide by `reason` and `code`, and people read `message`; both are upstream's
 //! (apimachinery `api/errors`), to the byte.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde_json::{Map, Value, json};
@@ -62,7 +63,7 @@ pub struct Status {
     /// The code of HTTP.
     pub code: u16,
     /// A word for machines; empty where upstream gives none.
-    pub reason: &'static str,
+    pub reason: Cow<'static, str>,
     /// A text for people.
     pub message: String,
     /// What it is about.
@@ -75,7 +76,7 @@ impl Status {
     /// A failure without details.
     #[must_use]
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
-        Self { code, reason, message: message.into(), details: None, next: None }
+        Self { code, reason: reason.into(), message: message.into(), details: None, next: None }
     }
 
     fn about(mut self, resource: Resource<'_>, name: &str) -> Self {
@@ -262,7 +263,7 @@ impl Status {
         object.insert("metadata".to_owned(), Value::Object(metadata));
         object.insert("status".to_owned(), json!("Failure"));
         put_text(&mut object, "message", &self.message);
-        put_text(&mut object, "reason", self.reason);
+        put_text(&mut object, "reason", &self.reason);
         if let Some(details) = &self.details {
             object.insert("details".to_owned(), details.to_value());
         }

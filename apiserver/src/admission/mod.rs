@@ -3,11 +3,13 @@
 //! ```text
 //!   request ─► mutate   NamespaceLifecycle, LimitRanger, ServiceAccount, NodeRestriction,
 //!                       TaintNodesByCondition, Priority, DefaultTolerationSeconds, DefaultStorageClass,
-//!                       StorageObjectInUseProtection, RuntimeClass, DefaultIngressClass, PodTopologyLabels
+//!                       StorageObjectInUseProtection, RuntimeClass, DefaultIngressClass, PodTopologyLabels,
+//!                       policies and webhooks (`dynamic`)
 //!           ─► (the registry checks the object)
 //!           ─► validate LimitRanger, ServiceAccount, PodSecurity, Priority,
 //!                       PersistentVolumeClaimResize, RuntimeClass, CertificateApproval,
-//!                       CertificateSigning, CertificateSubjectRestriction, ResourceQuota
+//!                       CertificateSigning, CertificateSubjectRestriction, policies and webhooks
+//!           ─► charge   ResourceQuota, with each attempt to write
 //! ```
 //!
 //! Each plugin is one module with plain functions; what they need to know of other objects they
@@ -25,6 +27,7 @@ use crate::auth::{Attributes, Decision, User};
 mod certificates;
 mod claim_resize;
 mod default_classes;
+pub(crate) mod dynamic;
 pub mod limit_ranger;
 pub mod namespace_lifecycle;
 pub mod node_restriction;
@@ -123,6 +126,16 @@ impl Request<'_> {
         self.group.is_empty() && self.resource == resource && self.subresource == subresource
     }
 
+    /// Whether it is about a namespace, or a part of one.
+    fn is_about_namespace(&self) -> bool {
+        self.group.is_empty() && self.resource == "namespaces"
+    }
+
+    /// The name of the object; empty if it is yet to be generated.
+    fn object_name(&self) -> &str {
+        if self.name.is_empty() { object::name(self.sent()) } else { self.name }
+    }
+
     /// What was sent; empty if nothing was.
     fn sent(&self) -> &Object {
         static NOTHING: std::sync::LazyLock<Object> = std::sync::LazyLock::new(Object::new);
@@ -154,14 +167,14 @@ pub struct Admitted {
     /// Texts for `Warning` headers.
     pub warnings: Vec<String>,
     /// Quotas with their new use. They must be written together with the object, each only if it
-    /// still has the resourceVersion that it has here; if one has not, admission is asked again.
+    /// still has the resourceVersion that it has here; if one has not, they are charged again.
     /// Empty for dry runs.
     pub quotas: Vec<Object>,
 }
 
 /// The plugins that an operator may leave out, by upstream's names; the others guard what the API
 /// itself relies on.
-pub const OPTIONAL: [&str; 17] = [
+pub const OPTIONAL: [&str; 19] = [
     "CertificateApproval",
     "CertificateSigning",
     "CertificateSubjectRestriction",
@@ -169,6 +182,7 @@ pub const OPTIONAL: [&str; 17] = [
     "DefaultStorageClass",
     "DefaultTolerationSeconds",
     "LimitRanger",
+    "MutatingAdmissionWebhook",
     "NamespaceLifecycle",
     "NodeRestriction",
     "PersistentVolumeClaimResize",
@@ -179,6 +193,7 @@ pub const OPTIONAL: [&str; 17] = [
     "RuntimeClass",
     "ServiceAccount",
     "TaintNodesByCondition",
+    "ValidatingAdmissionWebhook",
 ];
 
 /// Adds to the object what it does not say, and refuses what cannot be.
@@ -246,19 +261,16 @@ pub async fn mutate_without(
 ///
 /// What the client gets, in upstream's words.
 pub async fn validate(request: &Request<'_>, lookup: &dyn Lookup) -> Answer<Admitted> {
-    validate_without(request, lookup, &[]).await
+    let warnings = validate_built_in(request, lookup, &[]).await?;
+    Ok(Admitted { warnings, quotas: charge(request, lookup, &[]).await? })
 }
 
-/// The same without some of the plugins.
-///
-/// # Errors
-///
-/// What the client gets, in upstream's words.
-pub async fn validate_without(
+/// The validating plugins before policies and webhooks; the answer is their warnings.
+async fn validate_built_in(
     request: &Request<'_>,
     lookup: &dyn Lookup,
     left_out: &[String],
-) -> Answer<Admitted> {
+) -> Answer<Vec<String>> {
     let has = |plugin: &str| !left_out.iter().any(|name| name == plugin);
     if has("LimitRanger") {
         limit_ranger::validate(request, lookup).await?;
@@ -288,11 +300,31 @@ pub async fn validate_without(
     if has("CertificateSubjectRestriction") {
         certificates::subject(request)?;
     }
-    let quotas = match has("ResourceQuota") {
-        true => quota::validate(request, lookup).await?,
-        false => Vec::new(),
-    };
-    Ok(Admitted { warnings, quotas })
+    Ok(warnings)
+}
+
+/// The quotas with their new use, for an attempt to write what has been admitted.
+pub(crate) async fn charge(
+    request: &Request<'_>,
+    lookup: &dyn Lookup,
+    left_out: &[String],
+) -> Answer<Vec<Object>> {
+    if left_out.iter().any(|name| name == "ResourceQuota") {
+        return Ok(Vec::new());
+    }
+    quota::validate(request, lookup).await
+}
+
+/// Checks again that a namespace takes new objects, after it has changed under an admitted request.
+pub(crate) async fn check_namespace(
+    request: &Request<'_>,
+    lookup: &dyn Lookup,
+    left_out: &[String],
+) -> Answer<()> {
+    if left_out.iter().any(|name| name == "NamespaceLifecycle") {
+        return Ok(());
+    }
+    namespace_lifecycle::admit(request, lookup).await
 }
 
 /// Both phases, for objects that nothing else checks in between.

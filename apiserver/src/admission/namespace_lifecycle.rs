@@ -10,8 +10,7 @@ use crate::auth::lookup::{Answer, Lookup, core};
 const IMMORTAL: [&str; 3] = ["default", "kube-public", "kube-system"];
 
 pub(super) async fn admit(request: &Request<'_>, lookup: &dyn Lookup) -> Answer<()> {
-    let on_namespaces = request.group.is_empty() && request.resource == "namespaces";
-    if on_namespaces {
+    if request.is_about_namespace() {
         let immortal = IMMORTAL.contains(&request.name) && request.subresource.is_empty();
         if request.operation == Operation::Delete && immortal {
             let why = "this namespace may not be deleted";

@@ -113,11 +113,13 @@ async fn delete(server: &Server, kind: &Arc<Kind>, prefix: &str, items: &[Stored
             user: &user,
             kind,
             subresource: "",
-            is_admitted: false,
+            // As upstream: an operator that has been removed cannot hold this up by its webhooks.
+            is_admitted: true,
             namespace,
             name,
             dry_run: DryRun::No,
             warnings: &warnings,
+            options: None,
             noted: Noted::Nobody,
         };
         match server.registry.delete(&call, &DeleteOptions::default()).await {

@@ -183,6 +183,7 @@ impl Server {
             name: "kubernetes",
             dry_run: DryRun::No,
             warnings: &warnings,
+            options: None,
             noted: Noted::Nobody,
         };
         let changed = self.registry.change(&call, Part::Main, |old| {

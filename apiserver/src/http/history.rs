@@ -34,7 +34,7 @@ impl Incoming<'_> {
         let mut items = Vec::new();
         for PastState { revision, time, value, writer } in past.states {
             let object = match value {
-                Some(value) => Some(crate::registry::object_of(call.kind, &value, revision)?),
+                Some(value) => Some(registry.decode(call.kind, &value, revision).await?),
                 None => None,
             };
             let seconds = time.and_then(|time| i64::try_from(time.as_secs()).ok());

@@ -205,6 +205,25 @@ pub(crate) fn delete(query: &Query, body: Option<&Object>) -> Answer<(DeleteOpti
     Ok((options, dry))
 }
 
+/// The options of a creation or an update, as webhooks and policies see them.
+pub(crate) fn of_write(query: &Query) -> Object {
+    let given =
+        ["fieldManager", "fieldValidation"].into_iter().filter(|name| !query.get(name).is_empty());
+    given.map(|name| (name.to_owned(), query.get(name).into())).collect()
+}
+
+/// The same for a deletion: its body, and what the query has added.
+pub(crate) fn of_deletion(options: &DeleteOptions, body: Option<Object>) -> Object {
+    let mut shown = body.unwrap_or_default();
+    if let Some(grace) = options.grace {
+        shown.insert("gracePeriodSeconds".to_owned(), grace.into());
+    }
+    if let Some(policy) = options.propagation.filter(|_| !shown.contains_key("orphanDependents")) {
+        shown.insert("propagationPolicy".to_owned(), format!("{policy:?}").into());
+    }
+    shown
+}
+
 fn wrong_propagation(policy: &str, orphan: Option<bool>) -> Box<Status> {
     let mut errors = FieldErrors::default();
     let path = Path::new("propagationPolicy");

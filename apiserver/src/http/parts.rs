@@ -10,7 +10,7 @@ use kstore_objects::status::Status;
 use serde_json::{Value, json};
 
 use super::answer;
-use super::resource::{Incoming, place, success_status};
+use super::resource::{Incoming, success_status};
 use crate::auth::lookup::Answer;
 use crate::auth::token_request::{self, TokenQuestion};
 use crate::registry::{Call, DeleteOptions, DryRun, Noted, Part, Patch};
@@ -64,14 +64,16 @@ impl Incoming<'_> {
     /// A scheduler says on which node a pod runs.
     pub(super) async fn bind(&self, call: &Call<'_>, body: Body) -> Answer<Response> {
         let mut binding = self.object(call, BINDING, body).await?;
-        place(call, &mut binding)?;
+        call.place(&mut binding)?;
+        self.server.registry.admit_act(call, &mut binding).await?;
         self.bind_to(call, binding).await
     }
 
     /// The same by the old path, where the binding's own name is that of the pod.
     pub(super) async fn bind_named(&self, call: &Call<'_>, body: Body) -> Answer<Response> {
         let mut binding = self.object(call, BINDING, body).await?;
-        place(call, &mut binding)?;
+        call.place(&mut binding)?;
+        self.server.registry.admit_act(call, &mut binding).await?;
         let name = object::name(&binding).to_owned();
         if name.is_empty() {
             return Err(Box::new(Status::bad_request("Name parameter required.")));
@@ -83,12 +85,11 @@ impl Incoming<'_> {
         self.bind_to(&call, binding).await
     }
 
-    async fn bind_to(&self, call: &Call<'_>, mut binding: Object) -> Answer<Response> {
+    async fn bind_to(&self, call: &Call<'_>, binding: Object) -> Answer<Response> {
         if object::name(&binding) != call.name {
             let why = "name in URL does not match name in Binding object";
             return Err(Box::new(Status::bad_request(why)));
         }
-        self.server.registry.admit_act(call, &mut binding).await?;
         check_target(&binding)?;
         let node = object::text(&binding, &["target", "name"]).to_owned();
         let uid = object::uid(&binding).to_owned();
@@ -122,6 +123,7 @@ impl Incoming<'_> {
             let why = "name in URL does not match name in Eviction object";
             return Err(Box::new(Status::bad_request(why)));
         }
+        call.place(&mut eviction)?;
         self.server.registry.admit_act(call, &mut eviction).await?;
         let text = |path: &[&str]| {
             Some(object::text(&eviction, path).to_owned()).filter(|text| !text.is_empty())

@@ -186,7 +186,9 @@ impl Stages<'_> {
         match route {
             Route::Document => Err(Box::new(Status::no_such_path())),
             Route::Review(review) => incoming.review(review, body).await,
-            Route::Resource(target) => resource::handle(incoming, target, body).await,
+            Route::Resource(target) => {
+                resource::handle(incoming, target, body, &|status| self.failed(status)).await
+            }
         }
     }
 

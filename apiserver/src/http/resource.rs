@@ -54,14 +54,24 @@ impl From<Response> for Outgoing {
     }
 }
 
-/// Does what a request wants of a resource.
-pub(crate) async fn handle(mut it: Incoming<'_>, target: &Target, body: Body) -> Answer<Outgoing> {
+/// Does what a request wants of a resource; `failed` makes the answer to a refusal.
+pub(crate) async fn handle(
+    mut it: Incoming<'_>,
+    target: &Target,
+    body: Body,
+    failed: &(dyn Fn(&Status) -> Response + Sync),
+) -> Answer<Outgoing> {
     it.manager = options::manager(it.query, it.headers, target.action)?;
-    let call = it.call(target)?;
+    let options = options::of_write(it.query);
+    let call = Call { options: Some(&options), ..it.call(target)? };
     if !target.kind.deprecation.is_empty() {
         call.warn(target.kind.deprecation.to_string());
     }
-    let response = it.act(&call, target.action, body).await?;
+    // A refusal has warnings, too: webhooks explain themselves in them.
+    let response = match it.act(&call, target.action, body).await {
+        Ok(response) => response,
+        Err(status) => failed(&status),
+    };
     let warnings = std::mem::take(&mut *it.warnings.lock().unwrap_or_else(PoisonError::into_inner));
     Ok(Outgoing { response, warnings })
 }
@@ -78,6 +88,7 @@ impl Incoming<'_> {
             name: &self.info.name,
             dry_run: options::dry_run(self.query)?,
             warnings: &self.warnings,
+            options: None,
             noted: Noted::Manager(&self.manager),
         })
     }
@@ -149,7 +160,7 @@ impl Incoming<'_> {
                 self.judged(call, kind.kinded(), decoded)?
             }
         };
-        place(call, &mut object)?;
+        call.place(&mut object)?;
         Ok(object)
     }
 
@@ -184,13 +195,16 @@ impl Incoming<'_> {
         {
             return Err(registry.too_large(revision).await);
         }
-        let stored = registry.stored_at(call, freshness).await?;
+        let mut stored = registry.stored_at(call, freshness).await?;
+        stored.value = registry.converted(call.kind, stored.value, stored.mod_revision).await?;
         answer::stored(&self.asked, call.kind, &stored)
     }
 
     async fn list(&self, call: &Call<'_>) -> Answer<Response> {
         let mut options = options::list(call.kind, self.query)?;
-        options.content = answer::read_for_list(&self.asked);
+        if call.kind.converted_by_webhook().is_none() {
+            options.content = answer::read_for_list(&self.asked);
+        }
         let page = self.server.registry.list(call, &options).await?;
         answer::list(&self.asked, &self.server.registry, call.kind, page).await
     }
@@ -209,7 +223,7 @@ impl Incoming<'_> {
 
     async fn update(&self, call: &Call<'_>, part: Part, body: Body) -> Answer<Response> {
         let object = self.own_object(call, body).await?;
-        check_name(call, &object)?;
+        call.check_name(&object)?;
         match self.server.registry.update(call, part, object).await? {
             Updated::Changed(object) => Ok(self.object_answer(call, 200, object)),
             Updated::Created(object) => Ok(self.object_answer(call, 201, object)),
@@ -294,7 +308,8 @@ impl Incoming<'_> {
     async fn delete(&self, call: &Call<'_>, body: Body) -> Answer<Response> {
         let sent = self.read_options(body).await?;
         let (options, dry_run) = options::delete(self.query, sent.as_ref())?;
-        let call = Call { dry_run, ..*call };
+        let shown = options::of_deletion(&options, sent);
+        let call = Call { dry_run, options: Some(&shown), ..*call };
         match self.server.registry.delete(&call, &options).await? {
             Deleted::Leaving(object) => Ok(self.object_answer(&call, 200, object)),
             Deleted::Gone(object) if call.kind.returns_deleted => {
@@ -308,6 +323,7 @@ impl Incoming<'_> {
         let sent = self.read_options(body).await?;
         let (options, dry_run) = options::delete(self.query, sent.as_ref())?;
         let registry = &self.server.registry;
+        let shown = options::of_deletion(&options, sent);
         let listed = options::list(call.kind, self.query)?;
         let page = registry.list(call, &listed).await?;
         let mut deleted = page;
@@ -319,6 +335,7 @@ impl Incoming<'_> {
                     namespace: object::namespace(&found),
                     name: object::name(&found),
                     dry_run,
+                    options: Some(&shown),
                     ..*call
                 };
                 match registry.delete(&one, &options).await {
@@ -346,43 +363,6 @@ const PATCH_TYPES: [&str; 4] = [
     APPLY,
     "application/strategic-merge-patch+json",
 ];
-
-/// An object that does not say its namespace lies where the path says.
-pub(super) fn place(call: &Call<'_>, object: &mut Object) -> Answer<()> {
-    let said = object::namespace(object);
-    if said.is_empty() {
-        if call.kind.is_namespaced() {
-            object::set(object, &["metadata", "namespace"], call.namespace);
-        }
-        return Ok(());
-    }
-    if said != call.namespace {
-        let why = if call.kind.is_namespaced() {
-            "the namespace of the provided object does not match the namespace sent on the request"
-        } else {
-            object::remove(object, &["metadata", "namespace"]);
-            return Ok(());
-        };
-        return Err(Box::new(Status::bad_request(why)));
-    }
-    Ok(())
-}
-
-fn check_name(call: &Call<'_>, object: &Object) -> Answer<()> {
-    let said = object::name(object);
-    if said == call.name {
-        return Ok(());
-    }
-    let why = if said.is_empty() {
-        "name must be provided".to_owned()
-    } else {
-        format!(
-            "the name of the object ({said}) does not match the name on the URL ({})",
-            call.name
-        )
-    };
-    Err(Box::new(Status::bad_request(why)))
-}
 
 /// What a client is told of an object that is gone.
 pub(crate) fn success(call: &Call<'_>, object: &Object) -> Object {

@@ -6,6 +6,7 @@
 //!
 //! `kstore_ownership` does the work; here is what it must know of the kinds that are served.
 
+mod conversions;
 mod custom;
 pub(crate) mod scale;
 mod types;
@@ -14,11 +15,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use kstore_kinds::{Catalogue, Kind};
-use kstore_objects::object::Object;
+use kstore_objects::object::{self, Object};
 use kstore_objects::schema;
 use kstore_objects::schema::conversion::Kinded;
 use kstore_ownership::{Inconvertible, Paths, Reset, Schema, Tracker, Type, Versions};
 
+pub(crate) use conversions::Conversions;
 use custom::Custom;
 use types::{Table, type_of};
 
@@ -65,8 +67,7 @@ impl Trackers {
 
 impl Tracked {
     fn new(catalogue: &Catalogue, kind: &Arc<Kind>, part: &str) -> Self {
-        let same = |other: &&Arc<Kind>| other.stored_under == kind.stored_under;
-        let versions: Vec<_> = catalogue.iter().filter(same).cloned().collect();
+        let versions = catalogue.versions_of(kind);
         let untouched = kind.untouched(part).iter().map(|path| Paths::of_fields(path));
         let untouched = untouched.fold(Paths::default(), |all, path| all.union(&path));
         let reset = |one: &Arc<Kind>| (one.api_version(), Reset::Fields(untouched.clone()));
@@ -116,14 +117,9 @@ impl Versions for Tracked {
     }
 
     fn convert(&self, object: &Object, api_version: &str) -> Result<Object, Inconvertible> {
-        if api_version == self.api_version {
-            return Ok(object.clone());
-        }
-        let other = self.versions.iter().find(|kind| kind.api_version() == api_version);
-        let other = other.ok_or(Inconvertible::NoSuchVersion)?;
-        let mut object = self.kind.as_stored(object).into_owned();
-        other.from_stored(&mut object);
-        Ok(object)
+        let named = |name: &str| self.versions.iter().find(|kind| kind.api_version() == name);
+        let from = named(object::text(object, &["apiVersion"])).unwrap_or(&self.kind);
+        Ok(from.convert(object, named(api_version).ok_or(Inconvertible::NoSuchVersion)?))
     }
 }
 

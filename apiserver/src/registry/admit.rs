@@ -1,80 +1,100 @@
 //! Where admission stands in a write.
+//!
+//! Invariant: webhooks see a write once for each stored state that it is made from. When only a quota, an address or
+//! the namespace has changed under it, the write is tried again without them.
 
-use kstore_kinds::Kind;
+use std::sync::Arc;
+
+use kstore_kinds::{Catalogue, Kind};
 use kstore_objects::object::{self, Object};
 use kstore_objects::status::Status;
 
 use super::{Call, DryRun, Registry};
+use crate::admission::dynamic::{self, Cluster, Context};
 use crate::admission::{self, Operation, Request};
 use crate::auth::escalation::{self, PolicyWrite};
-use crate::auth::lookup::Answer;
+use crate::auth::lookup::{Answer, AnswerFuture};
 use crate::auth::rbac::PolicyKind;
 use crate::auth::{Attributes, Decision};
 use crate::registry::stored;
 use crate::storage::Guarded;
 
+/// A step of admission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Changes the object, or refuses it at once.
+    Mutate,
+    /// Refuses the object as it would be stored.
+    Validate,
+    /// Refuses it if its namespace has begun to end meanwhile.
+    CheckNamespace,
+}
+
 impl Registry {
     /// Admits what is sent to act on an object and is not stored itself: a binding, an eviction, a
     /// request for a token.
     pub(crate) async fn admit_act(&self, call: &Call<'_>, sent: &mut Object) -> Answer<()> {
-        self.admit_change(call, Operation::Create, sent, None).await?;
-        self.admit_final(call, Operation::Create, sent, None).await.map(drop)
+        self.admit(call, Step::Mutate, Some(sent), None).await?;
+        self.admit(call, Step::Validate, Some(sent), None).await
     }
 
-    /// What admission adds to an object, or refuses at once.
-    pub(super) async fn admit_change(
+    /// Whether an object may be deleted.
+    pub(super) async fn admit_deletion(&self, call: &Call<'_>, old: &Object) -> Answer<()> {
+        self.admit(call, Step::Mutate, None, Some(old)).await?;
+        self.admit(call, Step::Validate, None, Some(old)).await
+    }
+
+    /// One step for a creation (no old object), a deletion (no new one) or an update.
+    pub(super) async fn admit(
         &self,
         call: &Call<'_>,
-        operation: Operation,
-        new: &mut Object,
+        step: Step,
+        new: Option<&mut Object>,
         old: Option<&Object>,
     ) -> Answer<()> {
         if call.is_admitted {
             return Ok(());
         }
-        let suffix = self.suffix();
-        let authorise =
-            |asked: &Attributes| -> Decision { self.access.authorise(call.user, asked) };
-        let mut request = request(call, operation, Some(new), old, &suffix, self.now(), &authorise);
-        admission::mutate_without(&mut request, self, &self.left_out).await
+        if let (Step::Validate, Some(new)) = (step, &new) {
+            self.check_escalation(call, new, old)?;
+        }
+        let suffix = if step == Step::Mutate { self.suffix() } else { String::new() };
+        let authorise = |asked: &Attributes| self.access.authorise(call.user, asked);
+        let mut request = request(call, new, old, &suffix, self.now(), &authorise);
+        let context = Context {
+            cluster: self,
+            configuration: &self.admission,
+            left_out: &self.left_out,
+            kind: call.kind,
+            options: call.options,
+            warn: &|text| call.warn(text),
+        };
+        match step {
+            Step::Mutate => dynamic::mutate(&mut request, context).await,
+            Step::Validate => dynamic::validate(&request, context).await,
+            Step::CheckNamespace => {
+                admission::check_namespace(&request, self, &self.left_out).await
+            }
+        }
     }
 
-    /// What admission refuses at the end, and what else is to be written with the object.
-    pub(super) async fn admit_final(
+    /// Charges quotas; the answer is what must be written together with the object.
+    pub(super) async fn charge(
         &self,
         call: &Call<'_>,
-        operation: Operation,
         new: &mut Object,
         old: Option<&Object>,
     ) -> Answer<Vec<Guarded>> {
         if call.is_admitted {
             return Ok(Vec::new());
         }
-        self.check_escalation(call, new, old)?;
-        let authorise =
-            |asked: &Attributes| -> Decision { self.access.authorise(call.user, asked) };
-        let request = request(call, operation, Some(new), old, "", self.now(), &authorise);
-        let admitted = admission::validate_without(&request, self, &self.left_out).await?;
-        for text in admitted.warnings {
-            call.warn(text);
-        }
+        let authorise = |asked: &Attributes| self.access.authorise(call.user, asked);
+        let request = request(call, Some(new), old, "", self.now(), &authorise);
+        let quotas = admission::charge(&request, self, &self.left_out).await?;
         let catalogue = self.catalogue();
         let kind = catalogue.preferred("", "resourcequotas");
         let kind = kind.ok_or_else(|| Status::internal("there are no quotas"))?;
-        admitted.quotas.into_iter().map(|quota| quota_write(kind, quota)).collect()
-    }
-
-    /// Whether an object may be deleted.
-    pub(super) async fn admit_deletion(&self, call: &Call<'_>, old: &Object) -> Answer<()> {
-        if call.is_admitted {
-            return Ok(());
-        }
-        let authorise =
-            |asked: &Attributes| -> Decision { self.access.authorise(call.user, asked) };
-        let (operation, now) = (Operation::Delete, self.now());
-        let mut request = request(call, operation, None, Some(old), "", now, &authorise);
-        admission::mutate_without(&mut request, self, &self.left_out).await?;
-        admission::validate_without(&request, self, &self.left_out).await.map(drop)
+        quotas.into_iter().map(|quota| quota_write(kind, quota)).collect()
     }
 
     /// Nobody gives by roles what they do not have.
@@ -97,9 +117,27 @@ impl Registry {
     }
 }
 
+impl Cluster for Registry {
+    fn served(&self) -> Arc<Catalogue> {
+        self.catalogue()
+    }
+
+    fn in_version<'a>(
+        &'a self,
+        from: &'a Kind,
+        to: &'a Kind,
+        object: &'a Object,
+    ) -> AnswerFuture<'a, Object> {
+        Box::pin(self.convert(from, to, object))
+    }
+
+    fn unique_id(&self) -> String {
+        self.uuid()
+    }
+}
+
 fn request<'a>(
     call: &'a Call<'_>,
-    operation: Operation,
     object: Option<&'a mut Object>,
     old: Option<&'a Object>,
     suffix: &'a str,
@@ -108,7 +146,11 @@ fn request<'a>(
 ) -> Request<'a> {
     Request {
         user: call.user,
-        operation,
+        operation: match (&object, old) {
+            (None, _) => Operation::Delete,
+            (Some(_), None) => Operation::Create,
+            (Some(_), Some(_)) => Operation::Update,
+        },
         group: &call.kind.group,
         resource: &call.kind.resource,
         subresource: call.subresource,

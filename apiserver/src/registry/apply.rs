@@ -3,12 +3,17 @@
 use kstore_objects::object::{self, Object};
 use kstore_objects::schema;
 use kstore_objects::status::{Cause, Details, Status};
-use kstore_ownership::{Apply, Conflict, Failure, Force};
+use kstore_ownership::{Apply, Conflict, Failure, Force, Tracker};
 
+use super::create::already_exists;
 use super::patch::check_same;
-use super::update::{Part, Updated};
+use super::update::{Edit, Part, Updated};
 use super::{ATTEMPTS, Call, Noted, Registry, metadata};
 use crate::auth::lookup::Answer;
+use crate::managers::Conversions;
+
+/// How many conversions by webhook the managers of one write may need, about five for each version; then it fails.
+const CONVERSIONS: usize = 64;
 
 /// What somebody applies.
 pub(crate) struct Wish<'a> {
@@ -20,11 +25,42 @@ pub(crate) struct Wish<'a> {
 
 impl Registry {
     /// Notes in an object who wrote it.
-    pub(super) fn note(&self, call: &Call<'_>, old: Option<&Object>, new: &mut Object) {
-        let Noted::Manager(manager) = call.noted else { return };
-        let tracked = self.trackers.of(&self.catalogue(), call.kind, call.subresource);
+    pub(super) async fn note(
+        &self,
+        call: &Call<'_>,
+        old: Option<&Object>,
+        new: &mut Object,
+    ) -> Answer<()> {
+        let Noted::Manager(manager) = call.noted else { return Ok(()) };
         let now = metadata::timestamp(self.now());
-        tracked.tracker().updated(old, new, manager, &now);
+        let sent = call.kind.converted_by_webhook().map(|_| new.clone());
+        self.track(call, &mut |tracker| {
+            if let Some(sent) = &sent {
+                new.clone_from(sent);
+            }
+            tracker.updated(old, new, manager, &now);
+        })
+        .await
+    }
+
+    /// Runs the tracker of fields: once, and again after each call of a conversion webhook that it needs.
+    async fn track<T: Send>(
+        &self,
+        call: &Call<'_>,
+        run: &mut (dyn FnMut(Tracker<'_>) -> T + Send),
+    ) -> Answer<T> {
+        let tracked = self.trackers.of(&self.catalogue(), call.kind, call.subresource);
+        let Some(definition) = call.kind.converted_by_webhook() else {
+            return Ok(run(tracked.tracker()));
+        };
+        let mut conversions = Conversions::new(&tracked);
+        for _ in 0..CONVERSIONS {
+            let outcome = run(conversions.tracker());
+            let Some((object, version)) = conversions.take_missing() else { return Ok(outcome) };
+            let converted = self.convert_one(definition, object.clone(), &version).await?;
+            conversions.add((object, version), converted);
+        }
+        Err(Box::new(Status::internal("the managers of this object use too many versions")))
     }
 
     /// Makes an object what somebody wants of it; creates it if there is none.
@@ -37,13 +73,12 @@ impl Registry {
         // Whoever merges sees to the managers.
         let own = Call { noted: Noted::Nobody, ..*call };
         for _ in 0..ATTEMPTS {
-            let changed = self.change(&own, part, |old| self.applied(call, Some(old), wish)).await;
-            match changed {
-                Err(status) if status.code == 404 && part == Part::Main => {}
+            match self.edit(&own, part, Edit::Apply(wish)).await {
+                Err(status) if status == call.not_found() && part == Part::Main => {}
                 changed => return changed.map(Updated::Changed),
             }
             self.check_may_create(call)?;
-            let new = self.applied(call, None, wish)?;
+            let mut new = self.applied(call, None, wish).await?;
             if !object::uid(&new).is_empty() {
                 let uid = object::uid(&new);
                 let why = format!(
@@ -52,21 +87,27 @@ impl Registry {
                 );
                 return Err(Box::new(Status::conflict(call.kind.named(), call.name, &why)));
             }
+            call.kind.default(&mut new);
             match self.create_noted(&own, new).await {
                 // Somebody else was faster: it is there now.
-                Err(status) if status.reason == "AlreadyExists" => {}
+                Err(status) if status == already_exists(call.kind, call.name) => {}
                 made => return made.map(Updated::Created),
             }
         }
         Err(call.modified())
     }
 
-    fn applied(&self, call: &Call<'_>, old: Option<&Object>, wish: &Wish<'_>) -> Answer<Object> {
+    pub(super) async fn applied(
+        &self,
+        call: &Call<'_>,
+        old: Option<&Object>,
+        wish: &Wish<'_>,
+    ) -> Answer<Object> {
         let kind = call.kind;
-        let tracked = self.trackers.of(&self.catalogue(), kind, call.subresource);
         let now = metadata::timestamp(self.now());
         let apply = Apply { manager: wish.manager, force: wish.force, now: &now };
-        let merged = tracked.tracker().applied(old, &wish.object, &apply);
+        let merged =
+            self.track(call, &mut |tracker| tracker.applied(old, &wish.object, &apply)).await?;
         let mut new = merged.map_err(refused)?;
         kind.settle(&mut new, Vec::new()).map_err(|why| Box::new(Status::new(500, "", why)))?;
         schema::proto::name_kind(&mut new, &kind.api_version(), &kind.kind);

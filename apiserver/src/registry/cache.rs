@@ -40,6 +40,8 @@ pub(crate) enum Form {
     Tree,
     /// What selectors look at.
     Traits,
+    /// Its bytes in the version of the kind, from a conversion webhook.
+    Converted,
 }
 
 /// What can be kept.
@@ -71,7 +73,12 @@ struct One<T> {
     weight: usize,
 }
 
-impl<T> One<T> {
+impl<T: Keep> One<T> {
+    fn new(kind: &Arc<Kind>, form: Form, stored: &Stored, made: T) -> Self {
+        let weight = made.weight(stored) + stored.key.len() + ENTRY;
+        Self { kind: Arc::clone(kind), form, key: Box::from(stored.key.as_ref()), made, weight }
+    }
+
     fn is(&self, kind: &Arc<Kind>, form: Form, stored: &Stored) -> bool {
         self.form == form && *self.key == *stored.key && Arc::ptr_eq(&self.kind, kind)
     }
@@ -88,7 +95,7 @@ struct Kept<T> {
     weight: usize,
 }
 
-impl<T: Clone> Kept<T> {
+impl<T: Keep> Kept<T> {
     fn find(&mut self, kind: &Arc<Kind>, form: Form, stored: &Stored) -> Option<T> {
         let of = |all: &[One<T>]| all.iter().position(|one| one.is(kind, form, stored));
         let revision = stored.mod_revision;
@@ -171,15 +178,18 @@ impl<T: Keep> Cache<T> {
         for (stored, place) in items.iter().zip(&mut found).filter(|(_, place)| place.is_none()) {
             let made = make(stored)?;
             *place = Some(made.clone());
-            let (kind, key) = (Arc::clone(kind), Box::from(stored.key.as_ref()));
-            let weight = made.weight(stored) + stored.key.len() + ENTRY;
-            fresh.push((stored.mod_revision, One { kind, form, key, made, weight }));
+            fresh.push((stored.mod_revision, One::new(kind, form, stored, made)));
         }
         if !fresh.is_empty() {
             let mut kept = self.kept();
             fresh.into_iter().for_each(|(revision, one)| kept.keep(revision, one));
         }
         Ok(found.into_iter().flatten().collect())
+    }
+
+    /// Keeps what was made of an object elsewhere.
+    pub(crate) fn put(&self, kind: &Arc<Kind>, form: Form, stored: &Stored, made: T) {
+        self.kept().keep(stored.mod_revision, One::new(kind, form, stored, made));
     }
 
     /// Forgets what nobody has asked for since the call before.

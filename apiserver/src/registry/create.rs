@@ -1,18 +1,16 @@
 //! Create: a new object, if there is none of its name.
 
-use bytes::Bytes;
 use kstore_kinds::{Kind, meta};
 use kstore_objects::field::FieldErrors;
 use kstore_objects::object::{self, Object};
 use kstore_objects::status::{Resource, Status};
 use serde_json::{Value, json};
-use tokio::sync::MutexGuard;
 
+use super::admit::Step;
 use super::{ATTEMPTS, Call, DryRun, Registry, failure, metadata, stored};
-use crate::admission::Operation;
 use crate::auth::User;
 use crate::auth::lookup::Answer;
-use crate::storage::{Freshness, Guarded, Written};
+use crate::storage::{Condition, Freshness, Guarded, Written};
 
 /// How often a generated name is made anew when it is taken (upstream's number).
 const NAMES: usize = 8;
@@ -26,116 +24,109 @@ impl Registry {
         }
         let mut object = object;
         metadata::wipe(&mut object);
-        let _turn = self.turn_for(least_bytes(&object)).await;
+        let _turn = self.turn_for(call.kind, object::least_bytes(&object)).await;
         call.kind.default(&mut object);
-        self.note(call, None, &mut object);
+        self.note(call, None, &mut object).await?;
         self.create_noted(call, object).await
     }
 
-    /// The same, once it is noted who wrote it.
-    pub(super) async fn create_noted(&self, call: &Call<'_>, object: Object) -> Answer<Object> {
-        let prefix = object::text(&object, &["metadata", "generateName"]).to_owned();
-        if !object::name(&object).is_empty() || prefix.is_empty() {
-            return self.create_named(call, object).await;
-        }
-        let mut taken = None;
-        for _ in 0..NAMES {
-            let mut named = object.clone();
-            let name = metadata::generate_name(&prefix, &*self.random);
-            object::set(&mut named, &["metadata", "name"], name);
-            match self.create_named(call, named).await {
-                Err(status) if status.reason == "AlreadyExists" => taken = Some(status),
-                answer => return answer,
-            }
-        }
-        Err(taken.unwrap_or_else(|| Box::new(Status::internal("no name was tried"))))
-    }
-
-    async fn create_named(&self, call: &Call<'_>, new: Object) -> Answer<Object> {
-        let mut turn = None;
-        for _ in 0..ATTEMPTS {
-            if let Some(made) = self.try_create(call, new.clone(), &mut turn).await? {
-                return Ok(made);
-            }
-            // This member may be behind: the next try sees at least what refused this one.
-            let key = stored::namespace_key(call.namespace);
-            self.storage.get(key, Freshness::Latest).await.map_err(failure)?;
-        }
-        Err(again(call.kind, object::name(&new)))
-    }
-
-    /// One try; `None` if what it depends on has changed meanwhile. Who charges quotas takes a turn.
-    async fn try_create<'a>(
-        &'a self,
-        call: &Call<'_>,
-        mut new: Object,
-        turn: &mut Option<MutexGuard<'a, ()>>,
-    ) -> Answer<Option<Object>> {
-        let kind = call.kind;
+    /// The same, once it has its defaults and it is noted who wrote it.
+    pub(super) async fn create_noted(&self, call: &Call<'_>, mut new: Object) -> Answer<Object> {
         // Before admission looks at it: nothing is made in a namespace that ends meanwhile.
         let namespace = self.namespace_stands(call).await?;
-        kind.default(&mut new);
-        self.admit_change(call, Operation::Create, &mut new, None).await?;
-        kind.default(&mut new);
-        metadata::fill_new(&mut new, kind, self.now(), self.uuid());
-        kind.prepare_create(&mut new);
-        if kind.notes_requester {
-            kind.note_requester(&mut new, requester(call.user));
+        self.admit(call, Step::Mutate, Some(&mut new), None).await?;
+        call.place(&mut new)?;
+        if !call.name.is_empty() {
+            call.check_name(&new)?;
         }
-        kind.note_time(&mut new, &metadata::timestamp(self.now()));
-        let reserved = self.reserve(call, &mut new, None).await?;
+        let mut name = object::name(&new).to_owned();
+        let prefix = object::text(&new, &["metadata", "generateName"]);
+        if !name.is_empty() || prefix.is_empty() {
+            let made = self.create_named(call, new, namespace).await?;
+            return made.ok_or_else(|| already_exists(call.kind, &name));
+        }
+        for _ in 0..NAMES {
+            let mut named = new.clone();
+            name = metadata::generate_name(prefix, &*self.random);
+            object::set(&mut named, &["metadata", "name"], name.as_str());
+            if let Some(made) = self.create_named(call, named, namespace.clone()).await? {
+                return Ok(made);
+            }
+        }
+        Err(already_exists(call.kind, &name))
+    }
+
+    /// Validates an object and writes it; `None` if its name is taken.
+    async fn create_named(
+        &self,
+        call: &Call<'_>,
+        mut new: Object,
+        mut namespace: Option<Condition>,
+    ) -> Answer<Option<Object>> {
+        let kind = call.kind;
+        self.prepare_new(call, &mut new);
+        let unreserved = kind.has_addresses.then(|| new.clone());
+        let mut reserved = self.reserve(call, &mut new, None).await?;
         check_new(kind, &new)?;
         kind.warnings(&new, None).into_iter().for_each(|text| call.warn(text));
-        let mut more = self.admit_final(call, Operation::Create, &mut new, None).await?;
-        if !more.is_empty() && turn.is_none() {
-            *turn = Some(self.turns.take(call.namespace).await);
-            more = self.admit_final(call, Operation::Create, &mut new, None).await?;
-        }
+        self.admit(call, Step::Validate, Some(&mut new), None).await?;
         let key = stored::key(kind, call.namespace, object::name(&new));
-        if call.dry_run == DryRun::Yes {
-            return self.pretend_create(kind, key, new).await.map(Some);
-        }
-        let lease = self.lease_of(kind, &new).await?;
-        let mut writes =
-            vec![Guarded { key, expected: 0, value: Some(bytes_of(kind, &new)?), lease }];
-        writes.extend(reserved);
-        writes.extend(more);
-        match self.write_if(call, namespace, writes).await? {
-            Written::Done { revision } => {
-                object::set(&mut new, &["metadata", "resourceVersion"], revision.to_string());
-                Ok(Some(new))
+        let mut value = self.encode(kind, &mut new).await?;
+        let mut turn = None;
+        for _ in 0..ATTEMPTS {
+            let mut quotas = self.charge(call, &mut new, None).await?;
+            if !quotas.is_empty() && turn.is_none() {
+                turn = Some(self.turns.take(call.namespace).await);
+                quotas = self.charge(call, &mut new, None).await?;
             }
-            Written::Refused { current } if current.first().is_some_and(Option::is_some) => {
-                Err(already_exists(kind, object::name(&new)))
+            if call.dry_run == DryRun::Yes {
+                let got = self.storage.get(key, Freshness::Latest).await.map_err(failure)?;
+                return Ok(got.stored.is_none().then_some(new));
             }
-            // What was reserved or counted has changed meanwhile.
-            Written::Refused { .. } => Ok(None),
+            let lease = self.lease_of(kind, &new).await?;
+            let own = Guarded { key: key.clone(), expected: 0, value: Some(value.clone()), lease };
+            let writes = [own].into_iter().chain(reserved.drain(..)).chain(quotas).collect();
+            match self.write_if(call, namespace, writes).await? {
+                Written::Done { revision } => {
+                    object::set(&mut new, &["metadata", "resourceVersion"], revision.to_string());
+                    return Ok(Some(new));
+                }
+                Written::Refused { current } if matches!(current[..], [Some(_), ..]) => {
+                    return Ok(None);
+                }
+                // The namespace, a quota or an address has changed meanwhile.
+                Written::Refused { .. } => namespace = self.namespace_anew(call, &mut new).await?,
+            }
+            if let Some(unreserved) = &unreserved {
+                new.clone_from(unreserved);
+                reserved = self.reserve(call, &mut new, None).await?;
+                value = self.encode(kind, &mut new).await?;
+            }
         }
+        Err(again(kind, object::name(&new)))
     }
 
-    /// A dry run refuses what the real one would.
-    async fn pretend_create(&self, kind: &Kind, key: Bytes, new: Object) -> Answer<Object> {
-        let got = self.storage.get(key, Freshness::Latest).await.map_err(failure)?;
-        match got.stored {
-            Some(_) => Err(already_exists(kind, object::name(&new))),
-            None => Ok(new),
+    /// Fills in what the server decides about a new object.
+    fn prepare_new(&self, call: &Call<'_>, new: &mut Object) {
+        let kind = call.kind;
+        kind.default(new);
+        metadata::fill_new(new, kind, self.now(), self.uuid());
+        kind.prepare_create(new);
+        if kind.notes_requester {
+            kind.note_requester(new, requester(call.user));
         }
+        kind.note_time(new, &metadata::timestamp(self.now()));
     }
-}
 
-/// How long the text of an object is at least.
-fn least_bytes(object: &Object) -> usize {
-    fn of(value: &Value) -> usize {
-        match value {
-            Value::Object(members) => {
-                members.iter().map(|(name, inner)| name.len() + of(inner)).sum()
-            }
-            Value::Array(items) => items.iter().map(of).sum(),
-            Value::String(text) => text.len() + 2,
-            _ => 1,
-        }
+    /// The guard on the namespace for another attempt, if it still takes new objects.
+    async fn namespace_anew(&self, call: &Call<'_>, new: &mut Object) -> Answer<Option<Condition>> {
+        // This member may be behind: the next attempt sees at least what refused the last.
+        let key = stored::namespace_key(call.namespace);
+        self.storage.get(key, Freshness::Latest).await.map_err(failure)?;
+        let namespace = self.namespace_stands(call).await?;
+        self.admit(call, Step::CheckNamespace, Some(new), None).await?;
+        Ok(namespace)
     }
-    object.values().map(of).sum()
 }
 
 /// Who asks, as objects say it.
@@ -173,12 +164,7 @@ pub(super) fn invalid_if(kind: &Kind, object: &Object, errors: &FieldErrors) -> 
     Err(Box::new(Status::invalid(&kind.group, &kind.kind, object::name(object), errors)))
 }
 
-/// The bytes to store.
-pub(super) fn bytes_of(kind: &Kind, object: &Object) -> Answer<Bytes> {
-    stored::encode(&kind.as_stored(object))
-}
-
-fn already_exists(kind: &Kind, name: &str) -> Box<Status> {
+pub(super) fn already_exists(kind: &Kind, name: &str) -> Box<Status> {
     Box::new(Status::already_exists(kind.named(), name))
 }
 

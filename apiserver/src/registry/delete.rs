@@ -4,8 +4,7 @@ use kstore_objects::object::{self, Object};
 use kstore_objects::status::{Resource, Status};
 use serde_json::Value;
 
-use super::create::bytes_of;
-use super::{ATTEMPTS, Call, DryRun, Registry, metadata, object_of};
+use super::{ATTEMPTS, Call, DryRun, Registry, metadata};
 use crate::auth::lookup::Answer;
 use crate::storage::{Guarded, Stored, Written};
 
@@ -52,7 +51,7 @@ impl Registry {
     pub(crate) async fn delete(&self, call: &Call<'_>, options: &DeleteOptions) -> Answer<Deleted> {
         let mut current = self.stored(call).await?;
         for _ in 0..ATTEMPTS {
-            let old = object_of(call.kind, &current.value, current.mod_revision)?;
+            let old = self.decode(call.kind, &current.value, current.mod_revision).await?;
             check_meant(call, options, &old)?;
             self.admit_deletion(call, &old).await?;
             let next = self.fate(call, options, &old);
@@ -103,7 +102,7 @@ impl Registry {
         call: &Call<'_>,
         current: &Stored,
         old: Object,
-        next: Option<Object>,
+        mut next: Option<Object>,
     ) -> Answer<Option<Deleted>> {
         if next.as_ref() == Some(&old) {
             return Ok(Some(Deleted::Leaving(old)));
@@ -111,7 +110,10 @@ impl Registry {
         if call.dry_run == DryRun::Yes {
             return Ok(Some(next.map_or(Deleted::Gone(old), Deleted::Leaving)));
         }
-        let value = next.as_ref().map(|object| bytes_of(call.kind, object)).transpose()?;
+        let value = match &mut next {
+            Some(object) => Some(self.encode(call.kind, object).await?),
+            None => None,
+        };
         let mut writes = vec![Guarded {
             key: current.key.clone(),
             expected: current.mod_revision,

@@ -111,7 +111,8 @@ impl Registry {
                 content: options.content,
             };
             let listed = self.read(query).await;
-            let listed = listed.map_err(|error| expired(error, token.as_ref(), freshness))?;
+            let mut listed = listed.map_err(|error| expired(error, token.as_ref(), freshness))?;
+            self.convert_all(call.kind, &mut listed.items).await?;
             page.revision = page.revision.max(listed.revision);
             freshness = Freshness::Exactly(page.revision);
             let all = *all.get_or_insert(listed.count);
@@ -170,7 +171,8 @@ impl Registry {
                 counting: Counting::None,
                 content: rest.content,
             };
-            let listed = self.storage.list(query).await.map_err(failure)?;
+            let mut listed = self.storage.list(query).await.map_err(failure)?;
+            self.convert_all(&rest.kind, &mut listed.items).await?;
             let taken = self.taken(&rest.kind, &rest.filter, rest.revision, &listed.items).await?;
             for (stored, is_taken) in listed.items.into_iter().zip(taken) {
                 rest.start = behind(&stored.key);

@@ -42,6 +42,7 @@ impl Lookup for Registry {
                 // Another member may have written it a moment ago.
                 got = self.storage.get(key, Freshness::Latest).await.map_err(failure)?;
             }
+            self.convert_all(kind, got.stored.as_mut_slice()).await?;
             Ok(self.trees_of(kind, got.stored.as_slice())?.pop())
         })
     }
@@ -135,6 +136,7 @@ impl Registry {
             query.limit = 0;
             listed = self.storage.list(query).await.map_err(failure)?;
         }
+        self.convert_all(kind, &mut listed.items).await?;
         let read =
             |stored: &Stored| object_of(kind, &stored.value, stored.mod_revision).map(Arc::new);
         let items = match most {

@@ -16,6 +16,7 @@
 mod admit;
 mod apply;
 pub(crate) mod cache;
+mod convert;
 mod create;
 mod delete;
 mod event_lease;
@@ -46,6 +47,7 @@ use kstore_objects::status::Status;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::access::Access;
+use crate::admission::dynamic::Configuration;
 use crate::auth::lookup::Answer;
 use crate::auth::{Attributes, User};
 use crate::managers::Trackers;
@@ -55,6 +57,7 @@ use crate::storage::{
 
 pub(crate) use apply::Wish;
 pub(crate) use cache::Cache;
+pub(crate) use convert::Converters;
 pub(crate) use delete::{DeleteOptions, Deleted, Propagation};
 pub(crate) use event_lease::EventLeases;
 pub(crate) use feed::{Feeds, Form as EventForm, Told};
@@ -80,6 +83,9 @@ pub(crate) struct Registry {
     pub(crate) event_leases: EventLeases,
     /// The admission plugins that the operator left out.
     pub(crate) left_out: Vec<String>,
+    /// The webhooks and policies in force.
+    pub(crate) admission: Configuration,
+    pub(crate) converters: Converters,
     pub(crate) feeds: Feeds,
     pub(crate) turns: Turns,
     pub(crate) trackers: Trackers,
@@ -92,6 +98,8 @@ pub(crate) struct Registry {
     /// A turn for each write of a large object: its tree takes a second of a processor at worst, and whoever else
     /// asks must not wait for that.
     pub(crate) large_writes: Semaphore,
+    /// The same for writes that may wait for a webhook, which must not hold up the others.
+    pub(crate) large_writes_with_webhooks: Semaphore,
     /// A turn for each long list that is made of trees.
     pub(crate) trees_of_lists: Semaphore,
     /// What is served now.
@@ -121,6 +129,8 @@ pub(crate) struct Call<'a> {
     pub(crate) dry_run: DryRun,
     /// What the client shall be warned of.
     pub(crate) warnings: &'a Mutex<Vec<String>>,
+    /// The options of the request, as webhooks and policies see them.
+    pub(crate) options: Option<&'a Object>,
     /// Who is noted as the writer of what it changes.
     pub(crate) noted: Noted<'a>,
 }
@@ -150,6 +160,44 @@ impl Call<'_> {
         if !warnings.contains(&text) {
             warnings.push(text);
         }
+    }
+
+    /// An object that does not say its namespace lies where the path says.
+    pub(crate) fn place(&self, object: &mut Object) -> Answer<()> {
+        let said = object::namespace(object);
+        if said.is_empty() {
+            if self.kind.is_namespaced() {
+                object::set(object, &["metadata", "namespace"], self.namespace);
+            }
+            return Ok(());
+        }
+        if said != self.namespace {
+            let why = if self.kind.is_namespaced() {
+                "the namespace of the provided object does not match the namespace sent on the request"
+            } else {
+                object::remove(object, &["metadata", "namespace"]);
+                return Ok(());
+            };
+            return Err(Box::new(Status::bad_request(why)));
+        }
+        Ok(())
+    }
+
+    /// An object must have the name that the path says.
+    pub(crate) fn check_name(&self, object: &Object) -> Answer<()> {
+        let said = object::name(object);
+        if said == self.name {
+            return Ok(());
+        }
+        let why = if said.is_empty() {
+            "name must be provided".to_owned()
+        } else {
+            format!(
+                "the name of the object ({said}) does not match the name on the URL ({})",
+                self.name
+            )
+        };
+        Err(Box::new(Status::bad_request(why)))
     }
 
     fn key(&self) -> Bytes {
@@ -265,6 +313,9 @@ impl Registry {
         let mut conditions: Vec<Condition> = condition.into_iter().collect();
         conditions.extend(self.definition_stands(call, &writes).await?);
         let written = self.storage.write_if(conditions, writes).await;
+        if let Ok(Written::Done { revision }) = written {
+            self.admission.in_force(call.kind, revision).await;
+        }
         written.map_err(|error| match error {
             // Whether it happened is not known, and clients repeat what they are told to try again.
             StorageError::Unavailable(_) => {
@@ -314,12 +365,15 @@ impl Registry {
     }
 
     /// Waits for a turn to write an object of so many bytes, if that is large.
-    async fn turn_for(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
-        match bytes {
-            // It fails only when it is closed, which nobody does.
-            LARGE_BYTES.. => self.large_writes.acquire().await.ok(),
-            _ => None,
+    async fn turn_for(&self, kind: &Kind, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        if bytes < LARGE_BYTES {
+            return None;
         }
+        let may_wait =
+            kind.converted_by_webhook().is_some() || self.admission.may_call_webhook(kind);
+        let turns = if may_wait { &self.large_writes_with_webhooks } else { &self.large_writes };
+        // It fails only when it is closed, which nobody does.
+        turns.acquire().await.ok()
     }
 
     /// That the namespace of a new object is as it is now.
@@ -335,7 +389,7 @@ impl Registry {
     /// An object as of now, in the version that was asked for.
     pub(crate) async fn get(&self, call: &Call<'_>) -> Answer<Object> {
         let stored = self.stored(call).await?;
-        self.object_of(call.kind, &stored)
+        self.decode(call.kind, &stored.value, stored.mod_revision).await
     }
 
     /// The answer when a revision is yet to come.
@@ -352,10 +406,15 @@ impl Registry {
     }
 }
 
-/// The object of some stored bytes, in the version of a kind.
+/// The object of some stored bytes, in the version of a kind. If that takes a webhook, the bytes must have been
+/// converted ([`convert`]).
 pub(crate) fn object_of(kind: &Kind, value: &[u8], revision: u64) -> Answer<Object> {
     let mut object = stored::decode(value, revision)?;
-    kind.from_stored(&mut object);
+    if kind.converted_by_webhook().is_none() {
+        kind.from_stored(&mut object);
+    } else if object::text(&object, &["apiVersion"]) != kind.api_version() {
+        return Err(Box::new(Status::internal("an object has not been converted by its webhook")));
+    }
     Ok(object)
 }
 

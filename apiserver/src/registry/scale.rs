@@ -9,8 +9,9 @@ use kstore_objects::status::Status;
 use kstore_ownership::Apply;
 use serde_json::{Value, json};
 
+use super::admit::Step;
 use super::apply::{Wish, refused};
-use super::update::Part;
+use super::update::{Edit, Make, Part};
 use super::{Call, Noted, Registry, metadata};
 use crate::auth::lookup::Answer;
 use crate::managers;
@@ -54,29 +55,38 @@ impl Registry {
         call: &Call<'_>,
         mut make: impl FnMut(&Object) -> Answer<Object> + Send,
     ) -> Answer<Object> {
-        let own = Call { noted: Noted::Nobody, ..*call };
-        let changed = self
-            .change(&own, Part::Main, |old| {
-                let scale = make(&scale_of(call.kind, old)?)?;
-                check(call, &scale)?;
-                let mut new = old.clone();
-                let version = object::text(&scale, &["metadata", "resourceVersion"]).to_owned();
-                if version.is_empty() {
-                    object::remove(&mut new, &["metadata", "resourceVersion"]);
-                } else {
-                    object::set(&mut new, &["metadata", "resourceVersion"], version);
-                }
-                match managers::scale::to_object(call.kind, old, &scale) {
-                    Some(entries) => object::set(&mut new, &["metadata", "managedFields"], entries),
-                    None => drop(object::remove(&mut new, &["metadata", "managedFields"])),
-                }
-                let replicas = object::number(&scale, &["spec", "replicas"]).unwrap_or(0);
-                let place = Place::of(call.kind);
-                object::set(&mut new, &place.wanted, replicas);
-                Ok(new)
-            })
-            .await?;
-        scale_of(call.kind, &changed)
+        let own = Call { noted: Noted::Nobody, is_admitted: true, ..*call };
+        scale_of(call.kind, &self.edit(&own, Part::Main, Edit::Scale(call, &mut make)).await?)
+    }
+
+    /// An object with what `make` and admission make of its Scale.
+    pub(super) async fn scaled(
+        &self,
+        call: &Call<'_>,
+        old: &Object,
+        make: Make<'_>,
+    ) -> Answer<Object> {
+        let before = scale_of(call.kind, old)?;
+        let mut scale = make(&before)?;
+        call.place(&mut scale)?;
+        self.admit(call, Step::Mutate, Some(&mut scale), Some(&before)).await?;
+        check(call, &scale)?;
+        let mut new = old.clone();
+        match object::text(&scale, &["metadata", "resourceVersion"]) {
+            // Also for kinds whose own updates must name a version.
+            "" => {}
+            version => object::set(&mut new, &["metadata", "resourceVersion"], version),
+        }
+        match managers::scale::to_object(call.kind, old, &scale) {
+            Some(entries) => object::set(&mut new, &["metadata", "managedFields"], entries),
+            None => drop(object::remove(&mut new, &["metadata", "managedFields"])),
+        }
+        let replicas = object::number(&scale, &["spec", "replicas"]).unwrap_or(0);
+        object::set(&mut new, &Place::of(call.kind).wanted, replicas);
+        // Validation sees the Scale that will be, not what else the client wrote into its own.
+        let mut after = scale_of(call.kind, &new)?;
+        self.admit(call, Step::Validate, Some(&mut after), Some(&before)).await?;
+        Ok(new)
     }
 }
 

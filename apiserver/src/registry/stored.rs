@@ -10,6 +10,7 @@
 use bytes::Bytes;
 use kstore_kinds::Kind;
 use kstore_objects::object::{self, Object};
+use kstore_objects::raw::{Wanted, sketch};
 use kstore_objects::schema;
 use kstore_objects::status::Status;
 use serde_json::Value;
@@ -106,6 +107,13 @@ fn members<'a>(
     }
     out.push(b'}');
     Ok(())
+}
+
+/// Whether stored bytes are of the version in which their kind is written today. Only definitions change that.
+pub(crate) fn is_in_storage_version(kind: &Kind, bytes: &[u8]) -> bool {
+    let Some(custom) = kind.custom() else { return true };
+    let head = sketch(bytes, &Wanted::of(["apiVersion"]));
+    head.is_ok_and(|head| object::text(&head, &["apiVersion"]) == custom.definition.stored())
 }
 
 /// The object of some bytes, with the revision that wrote them.

@@ -6,9 +6,10 @@ use kstore_objects::object::{self, Object};
 use kstore_objects::status::{Resource, Status};
 use kstore_ownership::keep_times;
 
-use super::create::{bytes_of, invalid_if};
-use super::{ATTEMPTS, Call, DryRun, Registry, failure, metadata, object_of, revision, stored};
-use crate::admission::Operation;
+use super::admit::Step;
+use super::apply::Wish;
+use super::create::invalid_if;
+use super::{ATTEMPTS, Call, DryRun, Registry, failure, metadata, revision, stored};
 use crate::auth;
 use crate::auth::lookup::Answer;
 use crate::storage::{Freshness, Guarded, Stored, Written};
@@ -34,6 +35,19 @@ pub(crate) enum Part {
     Whole,
 }
 
+/// Makes a new object from an old one.
+pub(super) type Make<'a> = &'a mut (dyn FnMut(&Object) -> Answer<Object> + Send);
+
+/// How an update gets its new object from the newest state.
+pub(super) enum Edit<'a> {
+    /// By a function of the object.
+    Object(Make<'a>),
+    /// By server-side apply.
+    Apply(&'a Wish<'a>),
+    /// By a function of the object's `Scale`, which is what admission sees of this call.
+    Scale(&'a Call<'a>, Make<'a>),
+}
+
 /// The resourceVersion that a body names: none, or one that must be the newest.
 fn wanted_revision(object: &Object) -> &str {
     match object::text(object, &["metadata", "resourceVersion"]) {
@@ -54,7 +68,9 @@ impl Registry {
         match found {
             Ok(object) => Ok(Updated::Changed(object)),
             Err(status)
-                if status.code == 404 && call.kind.create_on_update && part == Part::Main =>
+                if status == call.not_found()
+                    && call.kind.create_on_update
+                    && part == Part::Main =>
             {
                 self.check_may_create(call)?;
                 let mut body = body;
@@ -83,87 +99,118 @@ impl Registry {
         part: Part,
         mut make: impl FnMut(&Object) -> Answer<Object> + Send,
     ) -> Answer<Object> {
+        self.edit(call, part, Edit::Object(&mut make)).await
+    }
+
+    /// The same for any way to get the new object.
+    pub(super) async fn edit(
+        &self,
+        call: &Call<'_>,
+        part: Part,
+        mut edit: Edit<'_>,
+    ) -> Answer<Object> {
         let mut current = self.stored(call).await?;
-        let turn = self.turn_for(current.value.len()).await;
+        let turn = self.turn_for(call.kind, current.value.len()).await;
         if turn.is_some() {
             // Others have had their turns meanwhile.
             current = self.stored(call).await?;
         }
         for _ in 0..ATTEMPTS {
-            let old = object_of(call.kind, &current.value, current.mod_revision)?;
-            let new = make(&old)?;
+            let old = self.decode(call.kind, &current.value, current.mod_revision).await?;
+            let new = match &mut edit {
+                Edit::Object(make) => make(&old)?,
+                Edit::Apply(wish) => self.applied(call, Some(&old), wish).await?,
+                Edit::Scale(call, make) => Box::pin(self.scaled(call, &old, make)).await?,
+            };
             check_meant(call, &new, &old)?;
-            match self.replace(call, part, &current, old, new).await? {
+            match self.replace(call, part, &current, &old, new).await? {
                 Replaced::Done(object) => return Ok(object),
-                Replaced::Gone => return Err(call.not_found()),
                 Replaced::Outrun(newer) => current = newer,
             }
         }
         Err(call.modified())
     }
 
-    /// Writes `new` where `current` stands.
+    /// Admits `new`, and writes it where `current` stands.
     async fn replace(
         &self,
         call: &Call<'_>,
         part: Part,
         current: &Stored,
-        old: Object,
+        old: &Object,
         mut new: Object,
     ) -> Answer<Replaced> {
         let kind = call.kind;
         kind.default(&mut new);
-        self.note(call, Some(&old), &mut new);
-        prepare(kind, part, &mut new, &old);
-        self.admit_change(call, Operation::Update, &mut new, Some(&old)).await?;
-        prepare(kind, part, &mut new, &old);
+        self.note(call, Some(old), &mut new).await?;
+        self.admit(call, Step::Mutate, Some(&mut new), Some(old)).await?;
+        prepare(kind, part, &mut new, old);
         kind.note_time(&mut new, &metadata::timestamp(self.now()));
-        let reserved = self.reserve(call, &mut new, Some(&old)).await?;
-        check_change(kind, part, &new, &old)?;
+        let unreserved = kind.has_addresses.then(|| new.clone());
+        let mut reserved = self.reserve(call, &mut new, Some(old)).await?;
+        check_change(kind, part, &new, old)?;
         if part == Part::Main {
-            kind.warnings(&new, Some(&old)).into_iter().for_each(|text| call.warn(text));
+            kind.warnings(&new, Some(old)).into_iter().for_each(|text| call.warn(text));
         }
-        let more = self.admit_final(call, Operation::Update, &mut new, Some(&old)).await?;
-        let goes = is_over(kind, &new);
-        keep_times(&old, &mut new);
-        if new == old && !goes {
-            return Ok(Replaced::Done(old));
+        self.admit(call, Step::Validate, Some(&mut new), Some(old)).await?;
+        for _ in 0..ATTEMPTS {
+            let quotas = self.charge(call, &mut new, Some(old)).await?;
+            let own = self.own_write(kind, current, old, &mut new).await?;
+            let Some(own) = own.filter(|_| call.dry_run == DryRun::No) else {
+                return Ok(Replaced::Done(new));
+            };
+            if own.value.is_none() {
+                // What goes by losing its last finalizer lets go of all that it held.
+                reserved = self.release(call, old).await?;
+            }
+            let writes = [own].into_iter().chain(reserved.drain(..)).chain(quotas).collect();
+            let found = match self.write(call, writes).await? {
+                Written::Done { revision } => {
+                    object::set(&mut new, &["metadata", "resourceVersion"], revision.to_string());
+                    return Ok(Replaced::Done(new));
+                }
+                Written::Refused { current } => current.into_iter().next().flatten(),
+            };
+            let found = found.ok_or_else(|| call.not_found())?;
+            if found.mod_revision != current.mod_revision {
+                return Ok(Replaced::Outrun(found));
+            }
+            // Only a quota or an address has changed: the object stays admitted.
+            if let Some(unreserved) = &unreserved {
+                new.clone_from(unreserved);
+                reserved = self.reserve(call, &mut new, Some(old)).await?;
+            }
         }
-        if call.dry_run == DryRun::Yes {
-            return Ok(Replaced::Done(new));
-        }
-        let value = if goes { None } else { Some(bytes_of(kind, &new)?) };
-        // What goes by itself goes an hour after it was written last.
-        let lease = if kind.expires { self.lease_of(kind, &new).await? } else { current.lease };
-        let mut writes = vec![Guarded {
-            key: current.key.clone(),
-            expected: current.mod_revision,
-            value,
-            lease,
-        }];
-        // What goes by losing its last finalizer lets go of all that it held.
-        writes.extend(if goes { self.release(call, &old).await? } else { reserved });
-        writes.extend(more);
-        self.write_over(call, writes, new).await
+        Err(call.modified())
     }
 
-    /// Makes the writes; the first is the object's own.
-    async fn write_over(
+    /// The write of the object itself; `None` if the store has it as it should be.
+    async fn own_write(
         &self,
-        call: &Call<'_>,
-        writes: Vec<Guarded>,
-        mut new: Object,
-    ) -> Answer<Replaced> {
-        match self.write(call, writes).await? {
-            Written::Done { revision } => {
-                object::set(&mut new, &["metadata", "resourceVersion"], revision.to_string());
-                Ok(Replaced::Done(new))
+        kind: &Kind,
+        current: &Stored,
+        old: &Object,
+        new: &mut Object,
+    ) -> Answer<Option<Guarded>> {
+        let mut value = None;
+        if !is_over(kind, new) {
+            // An update that changes nothing is how objects are migrated to a new storage version.
+            let is_kept = |new: &mut Object| {
+                keep_times(old, new);
+                new == old && stored::is_in_storage_version(kind, &current.value)
+            };
+            if is_kept(new) {
+                new.clone_from(old);
+                return Ok(None);
             }
-            Written::Refused { current } => {
-                let own = current.into_iter().next().flatten();
-                Ok(own.map_or(Replaced::Gone, Replaced::Outrun))
+            value = Some(self.encode(kind, new).await?);
+            if kind.converted_by_webhook().is_some() && is_kept(new) {
+                return Ok(None);
             }
         }
+        // What goes by itself goes an hour after it was written last.
+        let lease = if kind.expires { self.lease_of(kind, new).await? } else { current.lease };
+        Ok(Some(Guarded { key: current.key.clone(), expected: current.mod_revision, value, lease }))
     }
 
     /// What the nearest member has of an object; for reads that only inform.
@@ -182,9 +229,8 @@ impl Registry {
 /// What became of a write.
 enum Replaced {
     Done(Object),
-    /// The object, or something that is written with it, has changed; the object is this now.
+    /// The object has changed, and is this now.
     Outrun(Stored),
-    Gone,
 }
 
 /// Whether the body means the object that is there.

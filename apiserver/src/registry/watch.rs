@@ -377,7 +377,7 @@ impl Watcher {
     async fn take(&mut self, next: Next, source: Source) {
         match next {
             Next::Events(batch) => {
-                if let Err(status) = self.take_all(&batch) {
+                if let Err(status) = self.take_all(&batch).await {
                     self.ready.push_back(WatchEvent::Failed(status));
                     return;
                 }
@@ -402,12 +402,17 @@ impl Watcher {
         });
     }
 
-    fn take_all(&mut self, batch: &Batch) -> Answer<()> {
+    async fn take_all(&mut self, batch: &Batch) -> Answer<()> {
         for event in batch {
             self.told = self.told.max(event.revision);
-            if let Some(told) = self.event_of(event)? {
-                self.ready.push_back(told);
-            }
+            let told = if self.kind.converted_by_webhook().is_some() {
+                let converted = converted(&self.registry, &self.kind, &self.options.filter, event);
+                let event = Box::pin(converted).await?;
+                self.event_of(&event)?
+            } else {
+                self.event_of(event)?
+            };
+            self.ready.extend(told);
         }
         Ok(())
     }
@@ -432,6 +437,24 @@ impl Watcher {
             )
         }))
     }
+}
+
+/// An event in the version of a kind with a conversion webhook, as far as a watch looks at it.
+async fn converted(
+    registry: &Registry,
+    kind: &Kind,
+    filter: &Filter,
+    event: &Event,
+) -> Answer<Event> {
+    let (mut now, mut before) = (event.now.clone(), event.before.clone());
+    if let Some(now) = &mut now {
+        *now = now.converted(registry, kind, event.revision).await?;
+    }
+    if let Some(before) = before.as_mut().filter(|_| now.is_none() || !filter.takes_all()) {
+        *before = before.converted(registry, kind, event.revision).await?;
+    }
+    let (key, forms) = (event.key.clone(), Arc::clone(&event.forms));
+    Ok(Event { key, revision: event.revision, now, before, forms })
 }
 
 fn added(stored: crate::storage::Stored) -> WatchEvent {

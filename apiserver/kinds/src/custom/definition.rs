@@ -27,6 +27,8 @@ pub struct Definition {
     pub since: u64,
     /// Whether it is being deleted, with all its objects.
     pub is_ending: bool,
+    /// The webhook that converts between its versions, as JSON, if it has one.
+    pub webhook: Option<Box<str>>,
     stored: String,
     versions: Vec<Version>,
 }
@@ -67,6 +69,9 @@ impl Definition {
             revision,
             since: before.filter(is_same).map_or(revision, |old| old.since),
             is_ending: object::is_deleting(of),
+            webhook: object::at(of, &["spec", "conversion", "webhook"])
+                .filter(|_| object::text(of, &["spec", "conversion", "strategy"]) == "Webhook")
+                .map(|webhook| webhook.to_string().into()),
             stored: format!("{group}/{}", storage_version(of)),
             versions: versions.collect(),
             uid,
@@ -140,7 +145,7 @@ impl Definition {
     }
 
     /// Takes away what the schema of a version does not know. The answer are the paths of that.
-    pub(super) fn settle(&self, api_version: &str, object: &mut Object) -> Vec<String> {
+    pub fn settle(&self, api_version: &str, object: &mut Object) -> Vec<String> {
         let schema = self.schema(api_version);
         let mut unknown = Unknown::default();
         schema.prune(object, &mut unknown);
@@ -148,16 +153,20 @@ impl Definition {
         unknown.into_paths()
     }
 
-    /// Turns a stored object into one of a version. It may be stored in one that this state of the definition does not know
-    /// yet: of that nothing is taken away for what no schema says.
-    pub(super) fn read_stored(&self, api_version: &str, object: &mut Object) {
-        let stored = object::text(object, &["apiVersion"]).to_owned();
-        let is_known = self.versions.iter().any(|version| version.api_version == stored);
-        if is_known {
-            self.settle(&stored, object);
-            self.schema(&stored).fill_in(object);
+    /// Prunes an object and fills in defaults, by the schema of its own version. An object of a version that this
+    /// state of the definition does not know yet stays as it is.
+    pub fn complete(&self, object: &mut Object) {
+        let own = object::text(object, &["apiVersion"]).to_owned();
+        if self.versions.iter().any(|version| version.api_version == own) {
+            self.settle(&own, object);
+            self.schema(&own).fill_in(object);
         }
-        if stored != api_version {
+    }
+
+    /// Turns a stored object into one of a version, where no webhook converts.
+    pub(super) fn read_stored(&self, api_version: &str, object: &mut Object) {
+        self.complete(object);
+        if object::text(object, &["apiVersion"]) != api_version {
             object.insert("apiVersion".to_owned(), api_version.into());
             self.settle(api_version, object);
         }

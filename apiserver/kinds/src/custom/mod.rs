@@ -1,7 +1,7 @@
 //! Custom resources: kinds whose rules are written in their definitions.
 //!
 //! ```text
-//!   definition ─► Definition (schemas of all versions) ◄── Custom, one for each served version ◄── Kind
+//!   definition ─► Definition (schemas of all versions) ◄── Custom, one for each version ◄── Kind
 //! ```
 //!
 //! A schema is read when its first object comes, and forgotten when none has come for a while: clusters have
@@ -21,7 +21,7 @@ use kstore_objects::object::{self, Object, objects};
 use kstore_objects::structural::Schema;
 use serde_json::Value;
 
-use crate::definitions::{has_condition, is_converted_by_others, storage_version};
+use crate::definitions::has_condition;
 use crate::fields::{complain, meta, names};
 use crate::row::{ALL_VERBS, PLAIN, Row, SCALE, STATUS, Scope};
 use crate::{Column, Kind, Name};
@@ -46,6 +46,7 @@ pub struct Custom {
     selectable: Vec<(Name, JsonPath)>,
     scale: Option<Scale>,
     has_status: bool,
+    pub(crate) is_served: bool,
 }
 
 /// Where an object has its number of replicas.
@@ -73,7 +74,7 @@ impl Scale {
     }
 }
 
-/// The kinds of a definition, one for each version that is served; none before its names are accepted. `before`
+/// The kinds of a definition, one for each version, served or not; none before its names are accepted. `before`
 /// is what was made of an earlier state of it.
 #[must_use]
 pub fn kinds(of: &Object, revision: u64, before: Option<&Definition>) -> Vec<Arc<Kind>> {
@@ -86,12 +87,7 @@ pub fn kinds(of: &Object, revision: u64, before: Option<&Definition>) -> Vec<Arc
         return Vec::new();
     }
     let definition = Arc::new(Definition::read(of, revision, before));
-    let stored = storage_version(of);
-    let is_served = |version: &&Object| {
-        let is_stored = object::text(version, &["name"]) == stored;
-        object::flag(version, &["served"]) && (is_stored || !is_converted_by_others(of))
-    };
-    let versions = objects(of, &["spec", "versions"]).filter(is_served);
+    let versions = objects(of, &["spec", "versions"]);
     versions.map(|version| Arc::new(kind(of, version, &definition))).collect()
 }
 
@@ -133,6 +129,7 @@ fn kind(of: &Object, version: &Object, definition: &Arc<Definition>) -> Kind {
         selectable,
         scale: part("scale").map(Scale::read),
         has_status: part("status").is_some(),
+        is_served: object::flag(version, &["served"]),
     };
     let mut kind = Kind::built_in(&CUSTOM);
     kind.group = group.to_owned().into();
@@ -222,8 +219,16 @@ impl Custom {
         }
         let mut stored = object.clone();
         stored.insert("apiVersion".to_owned(), self.definition.stored().into());
-        self.definition.settle(self.definition.stored(), &mut stored);
+        self.definition.complete(&mut stored);
         Cow::Owned(stored)
+    }
+
+    /// An object of another version in this one, where no webhook converts.
+    pub(crate) fn adopt(&self, object: &Object) -> Object {
+        let mut adopted = object.clone();
+        adopted.insert("apiVersion".to_owned(), self.api_version.as_str().into());
+        self.settle(&mut adopted);
+        adopted
     }
 
     pub(crate) fn read_stored(&self, object: &mut Object) {

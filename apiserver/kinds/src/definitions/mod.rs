@@ -99,25 +99,12 @@ fn note_stored_version(definition: &mut Object) {
     }
 }
 
-/// Says which formats nobody knows, and what is not done yet; once, not again at each change.
+/// Says which formats nobody knows; once, not again at each change.
 fn warn(new: &Object, old: Option<&Object>) -> Vec<String> {
     let mut formats = odd_formats(new);
     let known = old.map(odd_formats).unwrap_or_default();
     formats.retain(|format| !known.contains(format));
-    let mut warnings: Vec<String> =
-        formats.iter().map(|format| format!("unrecognized format {format:?}")).collect();
-    if is_converted_by_others(new) && !old.is_some_and(is_converted_by_others) {
-        let version = storage_version(new);
-        warnings.push(format!(
-            "webhooks do not convert objects yet; only the storage version {version} is served"
-        ));
-    }
-    warnings
-}
-
-/// Whether a webhook makes objects of one version those of another.
-pub(crate) fn is_converted_by_others(definition: &Object) -> bool {
-    object::text(definition, &["spec", "conversion", "strategy"]) == "Webhook"
+    formats.iter().map(|format| format!("unrecognized format {format:?}")).collect()
 }
 
 /// The schemas of all versions.

@@ -91,7 +91,7 @@ fn check_common(object: &Object, path: &Path, errors: &mut FieldErrors) {
 }
 
 /// Checks the labels and annotations of an object that stands in another.
-pub(crate) fn check_labels_of(object: &Object, path: &Path, errors: &mut FieldErrors) {
+pub fn check_labels_of(object: &Object, path: &Path, errors: &mut FieldErrors) {
     let metadata = |field| object::map(object, &["metadata", field]);
     check_labels(metadata("labels"), &path.child("labels"), errors);
     check_annotations(metadata("annotations"), &path.child("annotations"), errors);

@@ -101,6 +101,12 @@ impl JsonPatch {
         Ok((Self(operations), complaints))
     }
 
+    /// Whether it has no operations.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Applies the operations one after the other.
     ///
     /// # Errors

@@ -5,10 +5,12 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use kstore_kinds::Kind;
 use kstore_objects::status::Status;
+use tokio::sync::OnceCell;
 
 use super::super::filter::{Filter, Traits};
 use super::Bucket;
 use crate::auth::lookup::Answer;
+use crate::registry::Registry;
 
 /// What an object held, and of that what selectors look at.
 #[derive(Debug)]
@@ -16,12 +18,28 @@ pub(crate) struct Version {
     value: Bytes,
     /// Read when it is first asked for; small beside the value.
     traits: OnceLock<Result<Traits, Box<Status>>>,
+    /// The same in the version of the feed, once a conversion webhook has made that.
+    converted: OnceCell<Arc<Self>>,
 }
 
 impl Version {
     /// What these bytes are.
     pub(crate) fn new(value: Bytes) -> Self {
-        Self { value, traits: OnceLock::new() }
+        Self { value, traits: OnceLock::new(), converted: OnceCell::new() }
+    }
+
+    /// The same in the version of a kind with a conversion webhook, which the first watcher calls for all.
+    pub(crate) async fn converted(
+        &self,
+        registry: &Registry,
+        kind: &Kind,
+        revision: u64,
+    ) -> Answer<Arc<Self>> {
+        let convert = || async {
+            let value = registry.converted(kind, self.value.clone(), revision).await?;
+            Ok(Arc::new(Self::new(value)))
+        };
+        self.converted.get_or_try_init(convert).await.cloned()
     }
 
     /// The bytes, as they are stored.
