@@ -4,7 +4,7 @@
 //! ```text
 //!   prepare ─► default namespaces, roles, classes: those that are missing, together
 //!           ─► roles, bindings, pods, webhooks and policies read and followed ─► ready
-//!           ─► rules of roles that collect others' ([`crate::aggregation`])
+//!           ─► rules of roles that collect others' ([`crate::collected_roles`])
 //!           ─► the `kubernetes` service and its endpoints; events beyond an hour go by their lease
 //!           ─► every five minutes: what was written five minutes ago is compacted; what caches hold for
 //!              nobody is forgotten
@@ -37,7 +37,7 @@ use crate::registry::stored::{behind, encode, key, prefix};
 use crate::registry::{failure, object_of};
 use crate::server::Server;
 use crate::storage::{Freshness, Guarded, ListQuery, StorageError, WatchItem, Written};
-use crate::{aggregation, bootstrap, definitions};
+use crate::{bootstrap, collected_roles, definitions};
 
 /// How long to wait before something that failed is tried again.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -88,7 +88,7 @@ async fn keep(server: Arc<Server>) {
     tasks.spawn(service::keep(Arc::clone(&server)));
     tasks.spawn(compact(Arc::clone(&server)));
     tasks.spawn(forget_unused(Arc::clone(&server)));
-    tasks.spawn(aggregation::run(Arc::clone(&server)));
+    tasks.spawn(collected_roles::run(Arc::clone(&server)));
     while tasks.join_next().await.is_some() {}
 }
 

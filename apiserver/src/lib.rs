@@ -11,9 +11,9 @@
 
 mod access;
 pub mod admission;
-mod aggregation;
 pub mod auth;
 pub mod bootstrap;
+mod collected_roles;
 mod definitions;
 mod discovery;
 pub mod housekeeping;
