@@ -323,17 +323,16 @@ async fn collect(client: Client, out: Sender<Delta>) {
             }
         }
         // What is no longer served has no objects any more. A failure proves nothing.
-        if all.failures.is_empty() {
-            let gone: Vec<Resource> =
-                followed.keys().filter(|known| !served.contains(known)).cloned().collect();
-            for resource in gone {
-                if let Some(task) = followed.remove(&resource) {
-                    task.abort();
-                }
-                let none = Delta::MetaReplaced { resource, revision: u64::MAX, metas: Vec::new() };
-                if out.send(none).await.is_err() {
-                    return;
-                }
+        let is_gone =
+            |known: &&Resource| !served.contains(known) && all.is_complete_for(&known.group);
+        let gone: Vec<Resource> = followed.keys().filter(is_gone).cloned().collect();
+        for resource in gone {
+            if let Some(task) = followed.remove(&resource) {
+                task.abort();
+            }
+            let none = Delta::MetaReplaced { resource, revision: u64::MAX, metas: Vec::new() };
+            if out.send(none).await.is_err() {
+                return;
             }
         }
         tokio::time::sleep(DISCOVER).await;

@@ -19,9 +19,7 @@ pub(crate) struct Served {
 
 impl Served {
     pub(crate) fn can_be_emptied(&self) -> bool {
-        self.resource.scope == Scope::Namespaced
-            && self.can(&["delete", "list"])
-            && self.verbs.contains("deletecollection")
+        self.resource.scope == Scope::Namespaced && self.can(&["delete", "list"])
     }
 
     /// The collector follows what can be listed, watched and deleted, but for events: they expire
@@ -30,7 +28,7 @@ impl Served {
         self.can(&["delete", "list", "watch"]) && self.resource.plural != "events"
     }
 
-    fn can(&self, verbs: &[&str]) -> bool {
+    pub(crate) fn can(&self, verbs: &[&str]) -> bool {
         verbs.iter().all(|verb| self.verbs.contains(*verb))
     }
 }
@@ -41,13 +39,19 @@ pub(crate) struct All {
     pub(crate) resources: Vec<Served>,
     /// Groups that could not be asked about.
     pub(crate) failures: Vec<String>,
+    /// The names of those groups; `None` if not even the list of groups could be read.
+    failed_groups: Option<BTreeSet<String>>,
 }
 
 pub(crate) async fn served(client: &Client) -> All {
     let mut all = All::default();
+    let mut failed = BTreeSet::new();
     match read(client, "/api/v1").await {
         Ok(list) => all.add("", "v1", list),
-        Err(error) => all.failures.push(format!("v1: {error}")),
+        Err(error) => {
+            all.failures.push(format!("v1: {error}"));
+            failed.insert(String::new());
+        }
     }
     let groups: ApiGroupList = match read(client, "/apis").await {
         Ok(groups) => groups,
@@ -62,10 +66,13 @@ pub(crate) async fn served(client: &Client) -> All {
         };
         match read(client, &format!("/apis/{}", preferred.group_version)).await {
             Ok(list) => all.add(&group.name, &preferred.version, list),
-            Err(error) => all.failures.push(format!("{}: {error}", preferred.group_version)),
+            Err(error) => {
+                all.failures.push(format!("{}: {error}", preferred.group_version));
+                failed.insert(group.name);
+            }
         }
     }
-    all
+    All { failed_groups: Some(failed), ..all }
 }
 
 async fn read<T: Field + Default>(client: &Client, path: &str) -> Result<T, Error> {
@@ -74,6 +81,11 @@ async fn read<T: Field + Default>(client: &Client, path: &str) -> Result<T, Erro
 }
 
 impl All {
+    /// Whether `resources` has all that a group serves. An extension API server may be down for weeks.
+    pub(crate) fn is_complete_for(&self, group: &str) -> bool {
+        self.failed_groups.as_ref().is_some_and(|failed| !failed.contains(group))
+    }
+
     fn add(&mut self, group: &str, version: &str, list: ApiResourceList) {
         let whole = list.resources.into_iter().filter(|resource| !resource.name.contains('/'));
         self.resources.extend(whole.map(|resource| one(group, version, resource)));
