@@ -271,6 +271,7 @@ fn publish(server: &Server, all: &All) {
     // What was kept for kinds that have gone goes, too.
     server.registry.feeds.retain(&next);
     server.registry.trackers.retain(&next);
+    server.aggregator.registration_due.notify_one();
 }
 
 /// Changes a definition as the server itself does; the answer is what it is then.

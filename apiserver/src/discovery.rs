@@ -7,34 +7,48 @@
 //!   GET /api/v1, /apis/<group>/<version>    APIResourceList
 //! ```
 //!
-//! It is made from the table of kinds; the order is that of the table.
+//! It is made from the catalogue and from what extension API servers offer, in the order of the APIServices'
+//! priorities ([`crate::aggregation`]).
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use http::HeaderMap;
 use http::header::ACCEPT;
+use kstore_kinds::custom::rank;
 use kstore_kinds::{Catalogue, Kind, Subresource, Verb};
 use kstore_objects::schema::conversion::Kinded;
 use serde_json::{Value, json};
 
+use crate::aggregation::{Aggregator, GroupVersion};
 use crate::http::negotiate::{Offer, wanted};
 use crate::http::reviews;
 
-/// Groups whose newest version comes first, in the order in which clients prefer them.
-fn groups(catalogue: &Catalogue) -> Vec<(&str, Vec<&str>)> {
-    let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
-    let reviewed = reviews::ALL.iter().map(|review| (review.group, "v1"));
-    let own = catalogue.iter().map(|kind| (&*kind.group, &*kind.version));
-    for (group, version) in own.chain(reviewed) {
-        match groups.iter_mut().find(|(name, _)| *name == group) {
-            Some((_, versions)) if versions.contains(&version) => {}
-            Some((_, versions)) => versions.push(version),
-            None => groups.push((group, vec![version])),
-        }
+/// All groups with their versions, in the order in which clients prefer them.
+fn groups(catalogue: &Catalogue, aggregator: &Aggregator) -> Vec<(String, Vec<GroupVersion>)> {
+    let mut all = aggregator.versions(catalogue);
+    all.sort_by_key(|one| Reverse(one.priority.group));
+    let mut groups: Vec<(String, Vec<GroupVersion>)> = Vec::new();
+    let mut places = BTreeMap::new();
+    for one in all {
+        let place = *places.entry(one.group.clone()).or_insert_with(|| {
+            groups.push((one.group.clone(), Vec::new()));
+            groups.len() - 1
+        });
+        groups[place].1.push(one);
+    }
+    for (_, versions) in &mut groups {
+        versions.sort_by_key(|one| (Reverse(one.priority.version), rank(&one.version)));
     }
     groups
 }
 
 /// The document of a path, and how it is offered.
-pub(crate) fn document(catalogue: &Catalogue, path: &str) -> Option<(Value, Offer)> {
+pub(crate) fn document(
+    catalogue: &Catalogue,
+    aggregator: &Aggregator,
+    path: &str,
+) -> Option<(Value, Offer)> {
     match parts(path).as_slice() {
         ["api"] => {
             let value = json!({
@@ -42,11 +56,12 @@ pub(crate) fn document(catalogue: &Catalogue, path: &str) -> Option<(Value, Offe
             });
             Some((value, Offer::Plain))
         }
-        ["apis"] => Some((group_list(catalogue), Offer::Groups)),
+        ["apis"] => Some((group_list(catalogue, aggregator), Offer::Groups)),
         ["api", version] => Some((resource_list(catalogue, "", version)?, Offer::Plain)),
         ["apis", group] => {
-            let (name, versions) = groups(catalogue).into_iter().find(|(name, _)| name == group)?;
-            let mut value = group_value(name, &versions);
+            let (name, versions) =
+                groups(catalogue, aggregator).into_iter().find(|(name, _)| name == group)?;
+            let mut value = group_value(&name, &versions);
             value["kind"] = "APIGroup".into();
             value["apiVersion"] = "v1".into();
             Some((value, Offer::Groups))
@@ -63,15 +78,16 @@ pub(crate) fn is_above(catalogue: &Catalogue, path: &str) -> bool {
     match (parts.next(), parts.next()) {
         (Some("api"), Some(_)) => true,
         (Some("apis"), Some(group)) => {
-            !group.is_empty() && groups(catalogue).iter().any(|(name, _)| *name == group)
+            let is_reviewed = reviews::ALL.iter().any(|review| review.group == group);
+            !group.is_empty() && (is_reviewed || catalogue.iter().any(|kind| kind.group == group))
         }
         _ => false,
     }
 }
 
 /// Whether a path has a document.
-pub(crate) fn is_at(catalogue: &Catalogue, path: &str) -> bool {
-    document(catalogue, path).is_some()
+pub(crate) fn is_at(catalogue: &Catalogue, aggregator: &Aggregator, path: &str) -> bool {
+    document(catalogue, aggregator, path).is_some()
 }
 
 fn parts(path: &str) -> Vec<&str> {
@@ -79,16 +95,18 @@ fn parts(path: &str) -> Vec<&str> {
 }
 
 /// Every path that answers, for the index.
-pub(crate) fn paths(catalogue: &Catalogue) -> Vec<String> {
+pub(crate) fn paths(catalogue: &Catalogue, aggregator: &Aggregator) -> Vec<String> {
     let mut paths = vec![
         "/.well-known/openid-configuration".to_owned(),
         "/api".to_owned(),
         "/api/v1".to_owned(),
         "/apis".to_owned(),
     ];
-    for (group, versions) in groups(catalogue).into_iter().filter(|(group, _)| !group.is_empty()) {
+    for (group, versions) in
+        groups(catalogue, aggregator).into_iter().filter(|(group, _)| !group.is_empty())
+    {
         paths.push(format!("/apis/{group}"));
-        paths.extend(versions.iter().map(|version| format!("/apis/{group}/{version}")));
+        paths.extend(versions.iter().map(|one| format!("/apis/{group}/{}", one.version)));
     }
     let more = [
         "/healthz",
@@ -117,7 +135,12 @@ pub(crate) const AGGREGATED: &str =
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
 /// Everything at once, if the path has it and the client asks for it.
-pub(crate) fn aggregated(catalogue: &Catalogue, path: &str, headers: &HeaderMap) -> Option<Value> {
+pub(crate) fn aggregated(
+    catalogue: &Catalogue,
+    aggregator: &Aggregator,
+    path: &str,
+    headers: &HeaderMap,
+) -> Option<Value> {
     let which = match parts(path).as_slice() {
         ["api"] => Which::Core,
         ["apis"] => Which::Named,
@@ -129,25 +152,22 @@ pub(crate) fn aggregated(catalogue: &Catalogue, path: &str, headers: &HeaderMap)
         one.media_type == "application/json"
             && names == ["APIGroupDiscoveryList", "apidiscovery.k8s.io", "v2"]
     });
-    is_asked.then(|| aggregate(catalogue, which))
+    is_asked.then(|| aggregate(catalogue, aggregator, which))
 }
 
-fn aggregate(catalogue: &Catalogue, which: Which) -> Value {
+fn aggregate(catalogue: &Catalogue, aggregator: &Aggregator, which: Which) -> Value {
     let wanted = |group: &str| (which == Which::Core) == group.is_empty();
-    let items: Vec<Value> = groups(catalogue)
+    let mut groups = groups(catalogue, aggregator);
+    // Upstream breaks ties by the group's name here, and by the APIService's in the legacy form.
+    groups.sort_by_cached_key(|(group, versions)| {
+        (Reverse(versions.iter().map(|one| one.priority.group).max()), group.clone())
+    });
+    let items: Vec<Value> = groups
         .into_iter()
         .filter(|(group, _)| wanted(group))
         .map(|(group, versions)| {
-            let versions: Vec<Value> = versions
-                .iter()
-                .map(|own| {
-                    json!({
-                        "version": own,
-                        "resources": aggregated_resources(catalogue, group, own),
-                        "freshness": "Current",
-                    })
-                })
-                .collect();
+            let versions: Vec<Value> =
+                versions.iter().map(|one| aggregated_version(catalogue, one)).collect();
             let metadata = if group.is_empty() {
                 json!({"creationTimestamp": null})
             } else {
@@ -162,6 +182,19 @@ fn aggregate(catalogue: &Catalogue, which: Which) -> Value {
         "metadata": {},
         "items": items,
     })
+}
+
+fn aggregated_version(catalogue: &Catalogue, of: &GroupVersion) -> Value {
+    let resources = match &of.backend {
+        Some(backend) => backend.findings().resources.map(|resources| resources.to_vec()),
+        None => Some(aggregated_resources(catalogue, &of.group, &of.version)),
+    };
+    match resources {
+        Some(resources) => {
+            json!({"version": of.version, "resources": resources, "freshness": "Current"})
+        }
+        None => json!({"version": of.version, "freshness": "Stale"}),
+    }
 }
 
 fn aggregated_resources(catalogue: &Catalogue, group: &str, version: &str) -> Vec<Value> {
@@ -222,15 +255,15 @@ fn verbs(verbs: &[Verb]) -> Vec<&'static str> {
     verbs.iter().map(|verb| verb.name()).collect()
 }
 
-fn group_list(catalogue: &Catalogue) -> Value {
-    let named = groups(catalogue).into_iter().filter(|(group, _)| !group.is_empty());
-    let groups: Vec<Value> = named.map(|(group, versions)| group_value(group, &versions)).collect();
+fn group_list(catalogue: &Catalogue, aggregator: &Aggregator) -> Value {
+    let named = groups(catalogue, aggregator).into_iter().filter(|(group, _)| !group.is_empty());
+    let groups: Vec<Value> =
+        named.map(|(group, versions)| group_value(&group, &versions)).collect();
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
 }
 
-fn group_value(group: &str, versions: &[&str]) -> Value {
-    let one =
-        |version: &&str| json!({"groupVersion": format!("{group}/{version}"), "version": version});
+fn group_value(group: &str, versions: &[GroupVersion]) -> Value {
+    let one = |GroupVersion { version, .. }: &GroupVersion| json!({"groupVersion": format!("{group}/{version}"), "version": version});
     let all: Vec<Value> = versions.iter().map(one).collect();
     json!({"name": group, "versions": all, "preferredVersion": versions.first().map(one)})
 }

@@ -3,7 +3,8 @@
 //!
 //! ```text
 //!   prepare ─► default namespaces, roles, classes: those that are missing, together
-//!           ─► roles, bindings, pods, webhooks and policies read and followed ─► ready
+//!           ─► roles, bindings, pods, webhooks, policies and APIServices read and followed
+//!           ─► local APIServices registered ─► ready
 //!           ─► rules of roles that collect others' ([`crate::collected_roles`])
 //!           ─► the `kubernetes` service and its endpoints; events beyond an hour go by their lease
 //!           ─► every five minutes: what was written five minutes ago is compacted; what caches hold for
@@ -20,7 +21,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use kstore_kinds::{Catalogue, Kind};
+use kstore_kinds::{Catalogue, Kind, api_service};
 use kstore_objects::object::{self, Object};
 use kstore_objects::raw::{Wanted, sketch};
 use kstore_objects::status::Status;
@@ -28,6 +29,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use crate::admission::dynamic;
+use crate::aggregation::{availability, registration};
 use crate::auth::lookup::Answer;
 use crate::auth::node::read_of_pods;
 use crate::auth::rbac::PolicyKind;
@@ -49,7 +51,7 @@ const COMPACTION: Duration = Duration::from_secs(300);
 const UNUSED: Duration = Duration::from_secs(300);
 
 /// How many objects are written at once: a transaction has room for 128 operations.
-const TOGETHER: usize = 100;
+pub(crate) const TOGETHER: usize = 100;
 
 /// Makes the server ready, then keeps house for as long as it is polled. Boxed, so that all of it is
 /// compiled with this crate.
@@ -84,6 +86,11 @@ async fn keep(server: Arc<Server>) {
         drop(is_read.await);
     }
     server.registry.admission.mark_read();
+    tasks.spawn(availability::run(Arc::clone(&server)));
+    let (tried, has_tried) = oneshot::channel();
+    tasks.spawn(registration::run(Arc::clone(&server), tried));
+    // It fails if APIServices are not served.
+    drop(has_tried.await);
     server.ready.store(true, Ordering::Release);
     tasks.spawn(service::keep(Arc::clone(&server)));
     tasks.spawn(compact(Arc::clone(&server)));
@@ -102,7 +109,8 @@ async fn prepare(server: &Server) -> Answer<()> {
     let now = metadata::timestamp(registry.now());
     let range = bootstrap::service_range(&registry.network.to_string(), &now);
     let all = bootstrap::objects().into_iter().chain(bootstrap::controller_bindings());
-    let authorities = bootstrap::client_authorities(&server.client_authorities);
+    let mut authorities = bootstrap::client_authorities(&server.client_authorities);
+    server.front_proxy.publish(&mut authorities);
     let all = all.chain([range, authorities, bootstrap::token_tracking(&day(registry.now()))]);
     let catalogue = registry.catalogue();
     for object in all {
@@ -152,7 +160,8 @@ impl Server {
 }
 
 /// What is kept in memory: group and plural name.
-const FOLLOWED: [(&str, &str); 5] = [
+const FOLLOWED: [(&str, &str); 6] = [
+    (api_service::GROUP, api_service::RESOURCE),
     ("rbac.authorization.k8s.io", "clusterroles"),
     ("rbac.authorization.k8s.io", "clusterrolebindings"),
     ("rbac.authorization.k8s.io", "roles"),
@@ -240,6 +249,7 @@ impl Server {
                     self.roles_changed.notify_one();
                 }
             }
+            None if kind.group == api_service::GROUP => self.aggregator.take(name, object.as_ref()),
             None if kind.group == dynamic::GROUP => {
                 self.registry.admission.take(&kind.resource, name, object.as_ref());
             }

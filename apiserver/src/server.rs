@@ -12,7 +12,9 @@ use tokio::sync::{Notify, Semaphore};
 
 use crate::access::Access;
 use crate::admission::dynamic::Configuration;
+use crate::aggregation::Aggregator;
 use crate::auth::authentication::{Anonymous, Tokens};
+use crate::auth::front_proxy::FrontProxy;
 use crate::http::budget::Budget;
 use crate::http::counts::Counts;
 use crate::managers::Trackers;
@@ -30,6 +32,8 @@ pub struct Parts {
     pub random: Arc<dyn Random>,
     /// Makes and checks tokens of service accounts.
     pub tokens: Tokens,
+    /// How it proves itself to extension API servers, and which proxies may speak for users.
+    pub front_proxy: FrontProxy,
     /// Whether strangers are somebody.
     pub anonymous: Anonymous,
     /// Who vouches for clients: certificates in PEM.
@@ -72,6 +76,8 @@ pub struct Server {
     pub(crate) registry: Arc<Registry>,
     pub(crate) tokens: Tokens,
     pub(crate) client_authorities: String,
+    pub(crate) front_proxy: FrontProxy,
+    pub(crate) aggregator: Aggregator,
     pub(crate) anonymous: Anonymous,
     pub(crate) advertised: (std::net::Ipv4Addr, u16),
     pub(crate) access: Arc<Access>,
@@ -143,6 +149,8 @@ impl Server {
             registry: Arc::new(registry),
             tokens: parts.tokens,
             client_authorities: parts.client_authorities,
+            front_proxy: parts.front_proxy,
+            aggregator: Aggregator::default(),
             anonymous: parts.anonymous,
             advertised: parts.advertised,
             access,

@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod aggregation;
 #[path = "support/memory.rs"]
 mod memory;
 #[path = "support/rest_cases.rs"]
@@ -19,6 +20,7 @@ use futures_util::future::BoxFuture;
 use http::{Method, Request};
 use kstore_apiserver::auth::User;
 use kstore_apiserver::auth::authentication::{Anonymous, PeerUser, Tokens};
+use kstore_apiserver::auth::front_proxy::FrontProxy;
 use kstore_apiserver::http::answer;
 use kstore_apiserver::server::{Parts, Server};
 use kstore_apiserver::storage::Freshness;
@@ -38,7 +40,10 @@ struct Bench {
 
 impl Bench {
     async fn new() -> Self {
-        let storage: Arc<dyn Storage> = Arc::new(MemoryStorage::default());
+        Self::on(Arc::new(MemoryStorage::default()), FrontProxy::default()).await
+    }
+
+    async fn on(storage: Arc<dyn Storage>, front_proxy: FrontProxy) -> Self {
         let key = SigningKey::from_pem(&SigningKey::generate().unwrap()).unwrap();
         let server = Server::new(Parts {
             storage: Arc::clone(&storage),
@@ -46,6 +51,7 @@ impl Bench {
             random: Arc::new(OsRandom),
             tokens: Tokens::new("https://kubernetes.default.svc", key, Vec::new()),
             client_authorities: String::new(),
+            front_proxy,
             anonymous: Anonymous::Allowed,
             service_network: "10.96.0.0/12".to_owned(),
             advertised: (Ipv4Addr::new(192, 0, 2, 1), 6443),

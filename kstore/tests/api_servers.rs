@@ -8,6 +8,9 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use http::Request;
+use kstore_host::Clock as _;
+use kstore_host::os::OsClock;
+use kstore_pki::Authority;
 use support::api::{Process, alone, client, member, ready, words};
 use support::{KSTORE, Scratch, errors, free_address};
 
@@ -77,5 +80,61 @@ async fn under_upstreams_name_it_takes_upstreams_flags() {
     let harmful = ["--etcd-servers", &servers, "--encryption-provider-config=x"];
     let why = errors(&Command::new(&program).args(harmful).output().unwrap());
     assert!(why.contains("passing it over would do harm"), "{why}");
+    member.stop();
+}
+
+#[tokio::test]
+async fn a_store_without_a_front_proxy_authority_gets_one_that_all_servers_share() {
+    let scratch = Scratch::new("servers-front-proxy");
+    let store = free_address();
+    let member = member(&scratch.path("data"), &store, &[]);
+    let published = async |name: &str| {
+        let server = alone(&scratch.path(name), &format!("http://{store}"));
+        let config = ready(&scratch.0.join(name).join("admin.kubeconfig")).await;
+        let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
+        let text = client(&config).text(Request::get(path).body(Vec::new()).unwrap()).await;
+        server.stop();
+        text.unwrap().matches("BEGIN CERTIFICATE").count()
+    };
+    assert_eq!(published("first").await, 2);
+    let delete = ["del", "--endpoints", &store, "--prefix", "/kstore/pki/front-proxy"];
+    assert!(Command::new(KSTORE).args(delete).output().unwrap().status.success());
+    assert_eq!(published("second").await, 3);
+    assert_eq!(published("third").await, 3);
+    member.stop();
+}
+
+#[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "the test plays the operator, who writes files")]
+async fn only_an_allowed_front_proxy_speaks_for_users_and_it_is_no_user_itself() {
+    let scratch = Scratch::new("servers-request-headers");
+    let store = free_address();
+    let member = member(&scratch.path("data"), &store, &[]);
+    let now = OsClock::start().wall().as_secs().try_into().unwrap();
+    let proxies = Authority::create_named("proxies", now).unwrap();
+    std::fs::write(scratch.path("proxies.crt"), &proxies.pair().certificate).unwrap();
+    let flags = [
+        "apiserver",
+        "--secure-port=0",
+        &format!("--etcd-servers=http://{store}"),
+        &format!("--data-dir={}", scratch.path("api")),
+        &format!("--requestheader-client-ca-file={}", scratch.path("proxies.crt")),
+        "--requestheader-allowed-names=gate,kubernetes-admin",
+        "--requestheader-username-headers=X-Who",
+    ];
+    let server = Process::start(KSTORE, &words(&flags));
+    let mut config = ready(&scratch.0.join("api/admin.kubeconfig")).await;
+    let list = |who| Request::get("/api/v1/nodes").header("x-who", who).body(Vec::new()).unwrap();
+    client(&config).text(list("ann")).await.expect("a user's header means nothing");
+    let nobody = "system:anonymous";
+    for (proxy, named, user) in
+        [("gate", "ann", "ann"), ("gate", "", nobody), ("other", "ann", nobody)]
+    {
+        let pair = proxies.client(proxy, &["system:masters"], now).unwrap();
+        config.identity = Some((pair.certificate, pair.key));
+        let why = client(&config).text(list(named)).await.unwrap_err().to_string();
+        assert!(why.contains(&format!("User {user:?} cannot list")), "{why}");
+    }
+    server.stop();
     member.stop();
 }

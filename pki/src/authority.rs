@@ -104,9 +104,18 @@ impl Authority {
     ///
     /// If the machine gives no randomness.
     pub fn create(now: i64) -> Result<Self, PkiError> {
+        Self::create_named(AUTHORITY_NAME, now)
+    }
+
+    /// The same with another common name than that of the cluster's authority.
+    ///
+    /// # Errors
+    ///
+    /// If the machine gives no randomness.
+    pub fn create_named(name: &str, now: i64) -> Result<Self, PkiError> {
         let random = SystemRandom::new();
         let (key, key_pem) = generate(&random)?;
-        let name = super::issue::name(AUTHORITY_NAME, &[]);
+        let name = super::issue::name(name, &[]);
         let draft = Draft {
             serial: serial(&random)?,
             issuer: &name,

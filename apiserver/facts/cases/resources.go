@@ -30,6 +30,8 @@ import (
 
 	definitions "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/install"
 	"k8s.io/apiextensions-apiserver/pkg/registry/customresourcedefinition"
+	apiservices "k8s.io/kube-aggregator/pkg/apis/apiregistration/install"
+	"k8s.io/kube-aggregator/pkg/registry/apiservice"
 	"k8s.io/kubernetes/pkg/api/legacyscheme"
 
 	"k8s.io/kubernetes/pkg/registry/admissionregistration/mutatingadmissionpolicy"
@@ -109,7 +111,10 @@ type served struct {
 
 var claims = resourceclaim.NewStrategy(namespaces{}, everybody{})
 
-func init() { definitions.Install(legacyscheme.Scheme) }
+func init() {
+	definitions.Install(legacyscheme.Scheme)
+	apiservices.Install(legacyscheme.Scheme)
+}
 
 // Every resource that can be recorded. Services miss what their allocators fill in.
 var resources = map[string]served{
@@ -140,6 +145,10 @@ var resources = map[string]served{
 
 	"apiextensions.k8s.io/v1/customresourcedefinitions": {"CustomResourceDefinition", customresourcedefinition.NewStrategy(legacyscheme.Scheme), parts{
 		"status": customresourcedefinition.NewStatusStrategy(legacyscheme.Scheme),
+	}},
+
+	"apiregistration.k8s.io/v1/apiservices": {"APIService", apiservice.NewStrategy(legacyscheme.Scheme), parts{
+		"status": apiservice.NewStatusStrategy(legacyscheme.Scheme),
 	}},
 
 	"apps/v1/controllerrevisions": {"ControllerRevision", controllerrevision.Strategy, nil},

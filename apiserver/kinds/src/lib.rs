@@ -19,6 +19,7 @@
 //! Invariant: filling in defaults twice is the same as doing it once.
 
 mod admission;
+pub mod api_service;
 mod autoscaling;
 mod batch;
 mod beta;
@@ -81,6 +82,7 @@ pub(crate) static ROWS: &[Row] = &[
     config::SECRETS,
     config::SERVICE_ACCOUNTS,
     service::SERVICES,
+    api_service::API_SERVICES,
     workload::templates::CONTROLLER_REVISIONS,
     workload::daemon_sets::DAEMON_SETS,
     workload::DEPLOYMENTS,

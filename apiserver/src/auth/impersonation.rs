@@ -321,7 +321,7 @@ fn is_domain(domain: &str, path: &str) -> bool {
 }
 
 /// Undoes `%2f` and its like; what is malformed stays as it is.
-fn unescape(text: &str) -> String {
+pub(super) fn unescape(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some((first, next)) = rest.split_first() {

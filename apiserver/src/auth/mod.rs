@@ -15,6 +15,7 @@ use kstore_objects::status::{Resource, Status};
 
 pub mod authentication;
 pub mod escalation;
+pub mod front_proxy;
 pub mod impersonation;
 pub mod lookup;
 pub mod node;

@@ -367,14 +367,23 @@ pub fn reconciled(stored: &Object, wanted: &Object) -> Option<Object> {
         // Another server may trust others, too, and say more.
         let (known, own) = (object::text(stored, &["data", name]), value.as_str().unwrap_or(""));
         if !known.contains(own) {
-            let both = format!("{}\n{own}", known.trim_end());
-            object::set(&mut result, &["data", name], both.trim_start());
+            object::set(&mut result, &["data", name], union(known, own));
         }
     }
     let known = object::list(stored, &["subjects"]);
     let lacking = object::list(wanted, &["subjects"]).iter().filter(|one| !known.contains(one));
     extend(&mut result, "subjects", lacking.cloned());
     (result != *stored).then_some(result)
+}
+
+/// Two entries of [`AUTHORITIES`] as one: they are lists in JSON, or certificates in PEM.
+fn union(known: &str, own: &str) -> String {
+    let Ok(mut own) = serde_json::from_str::<Vec<String>>(own) else {
+        return format!("{}\n{own}", known.trim_end()).trim_start().to_owned();
+    };
+    let known: Vec<String> = serde_json::from_str(known).unwrap_or_default();
+    own.retain(|name| !known.contains(name));
+    Value::from([known, own].concat()).to_string()
 }
 
 fn extend(object: &mut Object, list: &str, values: impl Iterator<Item = Value>) {

@@ -14,6 +14,7 @@
 use http::Method;
 use kstore_objects::selector::fields;
 
+use crate::auth::text::percent_encoded;
 use crate::auth::{Attributes, review};
 
 /// The names and values of a query, decoded, in order.
@@ -31,6 +32,16 @@ impl Query {
                 })
                 .collect(),
         )
+    }
+
+    /// The query with its `?`, encoded so that every server reads what was read here.
+    pub(crate) fn encoded(&self) -> String {
+        let mut text = String::new();
+        for (name, value) in &self.0 {
+            text.push(if text.is_empty() { '?' } else { '&' });
+            text.push_str(&format!("{}={}", percent_encoded(name), percent_encoded(value)));
+        }
+        text
     }
 
     /// The first value of a name; empty if there is none.

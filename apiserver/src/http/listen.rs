@@ -17,6 +17,7 @@ use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
 use kstore_host::process::most_connections;
 use rustls::ServerConfig;
+use rustls_pki_types::UnixTime;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, watch};
@@ -26,8 +27,8 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tower::{Service as _, service_fn};
 
+use super::peer::{PeerChain, Verifiers};
 use super::pipeline;
-use crate::auth::authentication::{PeerUser, peer_user};
 use crate::server::Server;
 
 /// How long a client may take for its TLS handshake, and for its first request.
@@ -56,17 +57,24 @@ const STREAMS: u32 = 10_000;
 pub struct Listener {
     socket: TcpListener,
     tls: Arc<ServerConfig>,
+    verifiers: Option<Verifiers>,
 }
-
-/// Who a connection's certificate says is there.
-#[derive(Debug, Clone, Default)]
-pub struct PeerChain(Option<Arc<PeerUser>>);
 
 impl Listener {
     /// Serves TLS on a socket.
     #[must_use]
     pub fn new(socket: TcpListener, tls: Arc<ServerConfig>) -> Self {
-        Self { socket, tls }
+        Self { socket, tls, verifiers: None }
+    }
+
+    /// The same where TLS accepts certificates of front proxies, too.
+    #[must_use]
+    pub fn behind_proxies(
+        socket: TcpListener,
+        tls: Arc<ServerConfig>,
+        verifiers: Verifiers,
+    ) -> Self {
+        Self { socket, tls, verifiers: Some(verifiers) }
     }
 
     /// Serves until `stop` says true; then lets connections end, but not for long.
@@ -78,6 +86,7 @@ impl Listener {
     }
 
     async fn accept(self, server: Arc<Server>, mut stop: watch::Receiver<bool>) {
+        let clock = Arc::clone(&server.registry.clock);
         let app = Router::new().fallback(handle).with_state(server);
         let acceptor = TlsAcceptor::from(self.tls);
         let mut connections = JoinSet::new();
@@ -87,7 +96,9 @@ impl Listener {
                 accepted = self.socket.accept(), if connections.len() < most => match accepted {
                     Ok((socket, _)) => {
                         let (acceptor, app) = (acceptor.clone(), app.clone());
-                        connections.spawn(connection(socket, acceptor, app, stop.clone()));
+                        let now = UnixTime::since_unix_epoch(clock.wall());
+                        let peers = (self.verifiers.clone(), now);
+                        connections.spawn(connection(socket, acceptor, peers, app, stop.clone()));
                     }
                     Err(error) => {
                         tracing::warn!(%error, "accept failed");
@@ -110,8 +121,9 @@ async fn stopped(stop: &mut watch::Receiver<bool>) {
 }
 
 async fn handle(State(server): State<Arc<Server>>, request: Request) -> Response {
-    let peer = request.extensions().get::<PeerChain>().cloned().unwrap_or_default();
-    pipeline::answer(&server, peer.0.as_deref(), request).await
+    let peer = request.extensions().get::<PeerChain>();
+    let peer = peer.and_then(|peer| peer.user(&server.front_proxy, request.headers()));
+    pipeline::answer(&server, peer.as_deref(), request).await
 }
 
 fn http() -> Builder<TokioExecutor> {
@@ -132,13 +144,14 @@ fn http() -> Builder<TokioExecutor> {
 async fn connection(
     socket: TcpStream,
     acceptor: TlsAcceptor,
+    (verifiers, now): (Option<Verifiers>, UnixTime),
     app: Router,
     mut stop: watch::Receiver<bool>,
 ) {
     drop(socket.set_nodelay(true));
     let Ok(Some(stream)) = timeout(HANDSHAKE, handshake(socket, acceptor)).await else { return };
-    let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    let peer = PeerChain(certificate.and_then(|one| peer_user(one)).map(Arc::new));
+    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+    let peer = PeerChain::of(chain, verifiers.as_ref(), now);
     let first = Arc::new(Notify::new());
     let asked = Arc::clone(&first);
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {

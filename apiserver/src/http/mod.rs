@@ -22,6 +22,7 @@ pub(crate) mod negotiate;
 mod options;
 pub(crate) mod pages;
 mod parts;
+mod peer;
 mod pipeline;
 mod resource;
 pub(crate) mod reviews;
@@ -29,5 +30,6 @@ mod route;
 mod table;
 mod watch;
 
-pub use listen::{Listener, PeerChain};
+pub use listen::Listener;
+pub use peer::{PeerChain, Verifiers};
 pub use pipeline::answer;

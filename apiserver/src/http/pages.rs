@@ -39,9 +39,10 @@ pub(crate) async fn page(server: &Server, path: &str, query: &Query) -> Option<R
             let keys = format!("https://{address}:{port}/openid/v1/jwks");
             Some(json_page(&server.tokens.openid_configuration(&keys)))
         }
-        "" => Some(json_page(
-            &json!({"paths": crate::discovery::paths(&server.registry.catalogue())}),
-        )),
+        "" => {
+            let paths = crate::discovery::paths(&server.registry.catalogue(), &server.aggregator);
+            Some(json_page(&json!({"paths": paths})))
+        }
         _ => health(server, path, query).await,
     }
 }

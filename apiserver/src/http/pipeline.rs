@@ -23,6 +23,7 @@ use super::resource::{self, Incoming, Outgoing};
 use super::route::{Class, Route, not_allowed};
 use super::table::Include;
 use super::watch::Lasts;
+use crate::aggregation::{Backend, proxy};
 use crate::auth::authentication::{PeerUser, authenticate};
 use crate::auth::lookup::Answer;
 use crate::auth::{self, Attributes, MASTERS, User, impersonation};
@@ -105,6 +106,9 @@ impl Stages<'_> {
         let user = self.who().await?;
         let user = self.as_whom(user)?;
         self.may(&user)?;
+        if let Some(backend) = self.server.aggregator.backend_at(&self.info.path) {
+            return Box::pin(self.proxied(&backend, &user, body)).await;
+        }
         let mut route = Route::of(self.catalogue, self.info, &self.parts.method);
         if let Err(status) = &route
             && **status == Status::no_such_path()
@@ -125,11 +129,20 @@ impl Stages<'_> {
         }
         match timeout(REQUEST, self.work(&user, &route, body)).await {
             Ok(answer) => Ok(answer?.keeping(place)),
-            Err(_) => {
-                let text = "Timeout: request did not complete within the allotted timeout";
-                Err(Box::new(Status::timeout(text, 0)))
-            }
+            Err(_) => Err(timed_out()),
         }
+    }
+
+    /// A request for an extension API server. It takes no place among reads and writes: the backend may hang,
+    /// and it needs such places itself to have the request authorised.
+    async fn proxied(&self, backend: &Backend, user: &User, body: Body) -> Answer<Outgoing> {
+        let place = Place::among(self.server, Class::Long, user)?;
+        let forwarded = proxy::forward(self.server, backend, user, self.parts, self.query, body);
+        let mut response = timeout(REQUEST, forwarded).await.map_err(|_| timed_out())??;
+        if proxy::is_long_running(self.info) {
+            response.extensions_mut().insert(Lasts(proxy::LONGEST));
+        }
+        Ok(Outgoing::from(response).keeping(place))
     }
 
     async fn who(&self) -> Answer<User> {
@@ -208,29 +221,37 @@ impl Stages<'_> {
     /// Whatever is no resource.
     async fn document(&self) -> Answer<Response> {
         let (path, catalogue) = (self.info.path.as_str(), self.catalogue);
-        let is_read_only = || pages::is_read_only(path) || discovery::is_at(catalogue, path);
+        let aggregator = &self.server.aggregator;
+        let is_read_only =
+            || pages::is_read_only(path) || discovery::is_at(catalogue, aggregator, path);
         if self.parts.method != Method::GET && is_read_only() {
             return Err(not_allowed());
         }
         if let Some(page) = pages::page(self.server, path, self.query).await {
             return Ok(page);
         }
-        let documents = &self.server.schemas;
-        let found = documents.document(catalogue, path, self.query, &self.parts.headers).await;
+        let (documents, remote) = (&self.server.schemas, aggregator.schemas());
+        let found =
+            documents.document(catalogue, remote, path, self.query, &self.parts.headers).await;
         if let Some(found) = found {
             return found;
         }
-        if let Some(value) = discovery::aggregated(catalogue, path, &self.parts.headers) {
+        if let Some(value) = discovery::aggregated(catalogue, aggregator, path, &self.parts.headers)
+        {
             let asked = self.asked_with(Form::PLAIN);
             let mut response = answer::value(&asked, 200, &value);
             let content_type = HeaderValue::from_static(discovery::AGGREGATED);
             response.headers_mut().insert(http::header::CONTENT_TYPE, content_type);
             return Ok(response);
         }
-        let found = discovery::document(catalogue, path);
+        let found = discovery::document(catalogue, aggregator, path);
         let (value, offer) = found.ok_or_else(|| Box::new(Status::no_such_path()))?;
         Ok(answer::value(&self.asked(offer)?, 200, &value))
     }
+}
+
+fn timed_out() -> Box<Status> {
+    Box::new(Status::timeout("Timeout: request did not complete within the allotted timeout", 0))
 }
 
 /// A place among the requests of a class that are worked on.

@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 
 use super::paths::{PAGE, Paths, Version, group_page, page};
 use super::schemas::{Schemas, Special};
-use super::{Sources, second, wire};
+use super::{RemoteSchemas, Sources, second, wire};
 use crate::http::{pages, reviews};
 
 /// A document. Only its packed form is kept: the whole is ten times as large, and nearly every
@@ -92,6 +92,8 @@ pub(super) struct Second {
 pub(super) struct Documents {
     all: BTreeMap<String, Made>,
     index: Bytes,
+    /// What extension API servers add.
+    pub(super) remote: Vec<Arc<RemoteSchemas>>,
     /// Made when somebody asks for it.
     second: OnceLock<Second>,
 }
@@ -99,7 +101,11 @@ pub(super) struct Documents {
 impl Documents {
     /// Makes them all: the index needs the hash of each. Those of an earlier catalogue that would be the same are
     /// taken from there, for definitions come and go one by one.
-    pub(super) fn make(catalogue: &Catalogue, before: Option<&Self>) -> Self {
+    pub(super) fn make(
+        catalogue: &Catalogue,
+        remote: Vec<Arc<RemoteSchemas>>,
+        before: Option<&Self>,
+    ) -> Self {
         let sources = LazyCell::new(Sources::read);
         let mut all = BTreeMap::new();
         for (path, from) in plan(catalogue) {
@@ -113,14 +119,19 @@ impl Documents {
             };
             all.insert(path, made);
         }
-        let paths: Object = all
+        let mut paths: Object = all
             .iter()
             .map(|(path, made)| {
                 (path.clone(), json!({"serverRelativeURL": url(path, &made.document.hash)}))
             })
             .collect();
+        for schemas in &remote {
+            if let Some(url) = &schemas.third {
+                paths.insert(schemas.path.clone(), json!({"serverRelativeURL": url}));
+            }
+        }
         let index = json!({"paths": paths}).to_string().into();
-        Self { all, index, second: OnceLock::new() }
+        Self { all, index, remote, second: OnceLock::new() }
     }
 
     pub(super) fn get(&self, path: &str) -> Option<&Document> {
@@ -130,7 +141,8 @@ impl Documents {
     /// The document of the second version, of the same catalogue.
     pub(super) fn second(&self, catalogue: &Catalogue) -> &Second {
         self.second.get_or_init(|| {
-            let document = second::document(values(catalogue, &Sources::read()));
+            let mut document = second::document(values(catalogue, &Sources::read()));
+            self.remote.iter().for_each(|schemas| schemas.merge_into(&mut document));
             let protobuf = Document::from_bytes(&wire::second::encode(&document));
             Second { json: Document::of(&document), protobuf }
         })

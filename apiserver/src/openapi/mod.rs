@@ -23,6 +23,7 @@ pub(crate) mod documents;
 pub(crate) mod facts;
 mod parameters;
 mod paths;
+mod remote;
 mod schemas;
 mod second;
 #[cfg(test)]
@@ -41,6 +42,7 @@ use crate::auth::lookup::Answer;
 use crate::http::info::Query;
 use documents::Documents;
 use facts::Facts;
+pub(crate) use remote::RemoteSchemas;
 use texts::Texts;
 
 /// What the documents are made from beside the catalogue.
@@ -93,6 +95,7 @@ impl Published {
     pub(crate) async fn document(
         &self,
         catalogue: &Arc<Catalogue>,
+        remote: Vec<Arc<RemoteSchemas>>,
         path: &str,
         query: &Query,
         headers: &HeaderMap,
@@ -102,7 +105,7 @@ impl Published {
         let (path, query, headers) = (path.to_owned(), query.clone(), headers.clone());
         // Making them takes a good part of a second.
         let answer = tokio::task::spawn_blocking(move || {
-            let documents = published.of(&catalogue);
+            let documents = published.of(&catalogue, remote);
             match Wanted::at(&path)? {
                 Wanted::Second => Some(answers::second(documents.second(&catalogue), &headers)),
                 Wanted::Third(below) => answers::third(&documents, below, &query, &headers),
@@ -119,13 +122,17 @@ impl Published {
     }
 
     /// All documents of a catalogue. Who asks while they are made waits for them.
-    fn of(&self, catalogue: &Arc<Catalogue>) -> Arc<Documents> {
+    fn of(&self, catalogue: &Arc<Catalogue>, remote: Vec<Arc<RemoteSchemas>>) -> Arc<Documents> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = match kept.take() {
-            Some(kept) if Arc::ptr_eq(&kept.catalogue, catalogue) => kept.documents,
+            Some(kept)
+                if Arc::ptr_eq(&kept.catalogue, catalogue) && kept.documents.remote == remote =>
+            {
+                kept.documents
+            }
             before => {
                 let before = before.map(|kept| kept.documents);
-                Arc::new(Documents::make(catalogue, before.as_deref()))
+                Arc::new(Documents::make(catalogue, remote, before.as_deref()))
             }
         };
         let own = Arc::clone(&documents);

@@ -235,7 +235,7 @@ async fn get(target: &str, asked: &[(HeaderName, &str)]) -> Option<Got> {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     static PUBLISHED: LazyLock<Published> = LazyLock::new(Published::default);
     let (catalogue, query) = (Catalogue::built_in(), Query::parse(query));
-    let response = match PUBLISHED.document(&catalogue, path, &query, &headers).await? {
+    let response = match PUBLISHED.document(&catalogue, Vec::new(), path, &query, &headers).await? {
         Ok(response) => response,
         Err(status) => crate::http::answer::failure(crate::http::negotiate::Form::PLAIN, &status),
     };
@@ -339,7 +339,9 @@ async fn documents_are_forgotten_when_nobody_asks_for_a_while() {
     let published = Published::default();
     let catalogue = Catalogue::built_in();
     let (query, headers) = (Query::parse(""), HeaderMap::new());
-    assert!(published.document(&catalogue, "/openapi/v3", &query, &headers).await.is_some());
+    assert!(
+        published.document(&catalogue, Vec::new(), "/openapi/v3", &query, &headers).await.is_some()
+    );
     published.forget_unused();
     assert!(published.0.lock().unwrap().is_some(), "forgotten while in use");
     published.forget_unused();

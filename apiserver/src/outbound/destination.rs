@@ -13,8 +13,9 @@ use serde_json::Value;
 
 use crate::auth::lookup::{Lookup, core};
 
-const SLICES: Resource<'static> = Resource { group: "discovery.k8s.io", name: "endpointslices" };
-const SERVICE_LABEL: [&str; 3] = ["metadata", "labels", "kubernetes.io/service-name"];
+pub(crate) const SLICES: Resource<'static> =
+    Resource { group: "discovery.k8s.io", name: "endpointslices" };
+pub(crate) const SERVICE_LABEL: [&str; 3] = ["metadata", "labels", "kubernetes.io/service-name"];
 
 /// A server.
 #[derive(Debug)]

@@ -163,6 +163,7 @@ impl Bench {
             random: Arc::new(OsRandom),
             tokens: Tokens::new(ISSUER, key, Vec::new()),
             client_authorities: String::new(),
+            front_proxy: Default::default(),
             anonymous: Anonymous::Allowed,
             service_network: "10.96.0.0/12".to_owned(),
             advertised: (Ipv4Addr::new(192, 0, 2, 1), 6443),

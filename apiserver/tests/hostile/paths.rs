@@ -192,7 +192,7 @@ fn nowhere() -> Vec<Case> {
         ("/api/v1/namespaces/default/finalize/x", "404"),
         ("/api/v1/namespaces/default/status", "200"),
         ("/apis/apps/v1/namespaces/default/deployments/base/scale/x", "404"),
-        ("/apis/apiregistration.k8s.io/v1/apiservices", "404"),
+        ("/apis/apiregistration.k8s.io/v1beta1/apiservices", "404"),
         ("/api/v1/proxy/nodes/x", "404 or 405"),
         ("/api/v1/proxy/namespaces/default/pods/x", "404 or 405"),
         ("/healthz/nope", "404"),

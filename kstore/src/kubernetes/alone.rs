@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use kstore_apiserver::admission::OPTIONAL;
 use kstore_apiserver::auth::authentication::Anonymous;
+use kstore_apiserver::auth::front_proxy::RequestHeaders;
 use kstore_apiserver::server::{Authorisation, Rules};
 use kstore_apiserver::storage::etcd::{EtcdSettings, EtcdStorage, Identity};
 use kstore_host::Disk;
@@ -22,6 +23,7 @@ use tracing::level_filters::LevelFilter;
 use super::agents::stopped;
 use super::files::read_named;
 use super::flags::{Given, Unknown};
+use super::front_proxy::FrontProxyFlags;
 use super::{ApiConfig, ApiHost, ApiServer, OwnKeys};
 use crate::server::logs::{self, Logs};
 use crate::version::KUBERNETES;
@@ -89,6 +91,12 @@ and a key for tokens, which lie in the store. The flags are kube-apiserver's; ea
   --service-account-issuer URL, --api-audiences NAME,...   what tokens say of themselves
   --service-account-max-token-expiration TIME   the longest life of a token, such as 24h
   --token-auth-file FILE             fixed tokens: token,name,uid,\"group,group\" in each line
+  --proxy-client-cert-file, --proxy-client-key-file FILE   what extension API servers see of this
+                                     server, instead of a certificate of its own
+  --requestheader-client-ca-file FILE   who vouches for front proxies, here and at those servers
+  --requestheader-allowed-names NAME,...   the common names of such proxies (any)
+  --requestheader-username-headers, --requestheader-uid-headers, --requestheader-group-headers,
+  --requestheader-extra-headers-prefix NAME,...   the headers in which they name a user
   --anonymous-auth BOOL              whether strangers may look at health (true)
   --authorization-mode MODE          Node,RBAC or AlwaysAllow (Node,RBAC)
   --disable-admission-plugins NAME,...   checks to leave out
@@ -250,6 +258,17 @@ fn own_keys(given: &Given) -> Result<OwnKeys, String> {
         verifying: given.all("service-account-key-file").into_iter().map(PathBuf::from).collect(),
         issuers: given.all("service-account-issuer"),
         audiences: given.list("api-audiences"),
+        front_proxy: FrontProxyFlags {
+            client: pair(given, "proxy-client-cert-file", "proxy-client-key-file")?,
+            authorities: path("requestheader-client-ca-file"),
+            allowed_names: given.list("requestheader-allowed-names"),
+            headers: RequestHeaders {
+                username: given.list("requestheader-username-headers"),
+                uid: given.list("requestheader-uid-headers"),
+                group: given.list("requestheader-group-headers"),
+                extra_prefixes: given.list("requestheader-extra-headers-prefix"),
+            },
+        },
         tokens: path("token-auth-file"),
         longest: given.value("service-account-max-token-expiration").map(seconds).transpose()?,
     })

@@ -14,6 +14,7 @@ mod alone;
 mod files;
 mod fixed_tokens;
 mod flags;
+mod front_proxy;
 mod local;
 mod serve;
 mod shared;

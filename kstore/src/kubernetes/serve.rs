@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use kstore_apiserver::auth::authentication::{Anonymous, DEFAULT_ISSUER, Tokens};
 use kstore_apiserver::housekeeping;
-use kstore_apiserver::http::Listener;
+use kstore_apiserver::http::{Listener, Verifiers};
 use kstore_apiserver::server::{Parts, Rules, Server};
 use kstore_apiserver::storage::Storage;
 use kstore_host::{Clock, Disk, Random};
@@ -15,6 +15,7 @@ use kstore_pki::{Authority, Pair, PublicKey, SigningKey, SubjectNames};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::{RootCertStore, ServerConfig};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -22,7 +23,8 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::files::{Maker, read_named};
-use super::shared::{self, Shared};
+use super::front_proxy::FrontProxyFlags;
+use super::shared::{self, Agreed, Shared};
 
 /// What the command line says about the API server.
 #[derive(Debug, Clone)]
@@ -67,6 +69,8 @@ pub(crate) struct OwnKeys {
     pub(crate) longest: Option<i64>,
     /// Fixed tokens: `token,name,uid,"group,group"` in each line.
     pub(crate) tokens: Option<PathBuf>,
+    /// Certificates and headers of front proxies.
+    pub(crate) front_proxy: FrontProxyFlags,
 }
 
 impl OwnKeys {
@@ -109,25 +113,31 @@ impl ApiServer {
             None if config.own.are_complete() => None,
             _ => Some(share(&maker, &*storage).await?),
         };
+        let (shared, proxy_authority) = shared.unzip();
+        let front_proxy = config.own.front_proxy.load(&maker, proxy_authority)?;
         let advertised = config.advertise.unwrap_or_else(|| advertised(address));
         let keys = Keys::gather(config, &maker, shared, advertised)?;
         if let (Some(kubeconfig), Some(authority)) = (&config.kubeconfig, &keys.authority) {
             kubeconfigs(&maker, authority, kubeconfig, address)?;
         }
-        let tls = tls(&keys)?;
+        // Only proxies that the operator names may speak for users here.
+        let proxies =
+            config.own.front_proxy.authorities.as_ref().map(|_| &*front_proxy.authorities);
+        let listener = listener(socket, &keys, proxies)?;
         let parts = Parts {
             storage,
             clock: host.clock,
             random: host.random,
             tokens: keys.tokens,
             client_authorities: keys.clients.join("\n"),
+            front_proxy,
             anonymous: config.anonymous,
             service_network: config.services.clone(),
             advertised: (advertised, address.port()),
         };
         let server = Server::with_rules(parts, config.rules.clone())?;
         let stop = watch::Sender::new(false);
-        let serving = Listener::new(socket, tls).serve(Arc::clone(&server), stop.subscribe());
+        let serving = listener.serve(Arc::clone(&server), stop.subscribe());
         let tasks =
             vec![tokio::spawn(serving), tokio::spawn(housekeeping::run(Arc::clone(&server)))];
         Ok(Self { stop, tasks, server, address })
@@ -156,14 +166,14 @@ impl ApiServer {
 const LOOK: Duration = Duration::from_millis(2);
 
 /// What the cluster shares, and copies of it as files.
-async fn share(maker: &Maker<'_>, storage: &dyn Storage) -> Result<Shared, String> {
+async fn share(maker: &Maker<'_>, storage: &dyn Storage) -> Result<Agreed, String> {
     let first = || match maker.shared()? {
         Some(kept) => Ok(kept),
         None => Shared::make(maker.now),
     };
-    let shared = shared::agree(storage, first).await?;
+    let (shared, front_proxy) = shared::agree(storage, first, maker.now).await?;
     maker.keep_shared(&shared)?;
-    Ok(shared)
+    Ok((shared, front_proxy))
 }
 
 /// What the server proves itself with, and checks others by.
@@ -312,32 +322,41 @@ fn kubeconfigs(
     maker.kubeconfig(kubeconfig, authority, admin, &server)
 }
 
-fn tls(keys: &Keys) -> Result<Arc<ServerConfig>, String> {
-    let wrong = |why: &dyn std::fmt::Display| format!("the server's certificate: {why}");
-    let certificates = |text: &str| {
-        CertificateDer::pem_slice_iter(text.as_bytes())
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(|why| wrong(&why))
-    };
+/// `proxies` are the authorities of front proxies, in PEM.
+fn listener(socket: TcpListener, keys: &Keys, proxies: Option<&str>) -> Result<Listener, String> {
+    let clients = keys.clients.join("\n");
+    let users = verifier(&clients, "clients")?;
+    let Some(proxies) = proxies else { return Ok(Listener::new(socket, tls(keys, users)?)) };
+    let verifiers = Verifiers { users, proxies: verifier(proxies, "front proxies")? };
+    let either = verifier(&format!("{clients}\n{proxies}"), "clients")?;
+    Ok(Listener::behind_proxies(socket, tls(keys, either)?, verifiers))
+}
+
+fn verifier(authorities: &str, of_whom: &str) -> Result<Arc<dyn ClientCertVerifier>, String> {
+    let wrong = |why: &dyn std::fmt::Display| format!("who vouches for {of_whom}: {why}");
     let mut roots = RootCertStore::empty();
-    for text in &keys.clients {
-        for certificate in certificates(text)? {
-            roots.add(certificate).map_err(|why| format!("who vouches for clients: {why}"))?;
-        }
+    for certificate in CertificateDer::pem_slice_iter(authorities.as_bytes()) {
+        roots.add(certificate.map_err(|why| wrong(&why))?).map_err(|why| wrong(&why))?;
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-            .allow_unauthenticated()
-            .build()
-            .map_err(|why| wrong(&why))?;
+    WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
+        .allow_unauthenticated()
+        .build()
+        .map_err(|why| wrong(&why))
+}
+
+fn tls(keys: &Keys, verifier: Arc<dyn ClientCertVerifier>) -> Result<Arc<ServerConfig>, String> {
+    let wrong = |why: &dyn std::fmt::Display| format!("the server's certificate: {why}");
+    let chain = CertificateDer::pem_slice_iter(keys.serving.certificate.as_bytes());
+    let chain = chain.collect::<Result<Vec<_>, _>>().map_err(|why| wrong(&why))?;
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
     let key =
         PrivateKeyDer::from_pem_slice(keys.serving.key.as_bytes()).map_err(|why| wrong(&why))?;
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|why| wrong(&why))?
         .with_client_cert_verifier(verifier)
-        .with_single_cert(certificates(&keys.serving.certificate)?, key)
+        .with_single_cert(chain, key)
         .map_err(|why| wrong(&why))?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Arc::new(config))

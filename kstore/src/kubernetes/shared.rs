@@ -4,11 +4,13 @@
 //!
 //! ```text
 //!   /kstore/pki/ca.crt   /kstore/pki/ca.key   /kstore/pki/sa.key
+//!   /kstore/pki/front-proxy-ca.crt   /kstore/pki/front-proxy-ca.key
 //! ```
 //!
 //! The first server writes them in one guarded transaction: those of its directory if it has some
 //! (an operator's own, or a cluster's that was made before they were shared), else new ones. All
-//! others take what is there.
+//! others take what is there. The front-proxy authority, by which extension API servers know these
+//! servers, is added to a store that has none yet.
 //!
 //! They lie outside `/registry`, so no request to the API can name them. Who reads the store itself
 //! reads every secret and could make himself an administrator anyway.
@@ -37,6 +39,9 @@ impl Shared {
     }
 }
 
+/// What all servers share, and the front-proxy authority, of which no copy lies in a file.
+pub(crate) type Agreed = (Shared, Pair);
+
 /// Keys of the store from here on ...
 const START: &[u8] = b"/kstore/pki/";
 /// ... and before here.
@@ -53,10 +58,11 @@ const PAUSES_UNTIL_TOLD: u32 = 50;
 pub(crate) async fn agree(
     storage: &dyn Storage,
     first: impl Fn() -> Result<Shared, String>,
-) -> Result<Shared, String> {
+    now: i64,
+) -> Result<Agreed, String> {
     let mut pauses: u32 = 0;
     loop {
-        match attempt(storage, &first).await? {
+        match attempt(storage, &first, now).await? {
             Ok(shared) => return Ok(shared),
             Err(why) => {
                 pauses = pauses.saturating_add(1);
@@ -73,7 +79,8 @@ pub(crate) async fn agree(
 async fn attempt(
     storage: &dyn Storage,
     first: impl Fn() -> Result<Shared, String>,
-) -> Result<Result<Shared, String>, String> {
+    now: i64,
+) -> Result<Result<Agreed, String>, String> {
     let query = ListQuery {
         start: Bytes::from_static(START),
         end: Bytes::from_static(END),
@@ -88,38 +95,54 @@ async fn attempt(
             listed.items.iter().find(|stored| stored.key[START.len()..] == *name.as_bytes());
         found.map(|stored| String::from_utf8_lossy(&stored.value).into_owned())
     };
-    match (text("ca.crt"), text("ca.key"), text("sa.key")) {
+    let mut writes = Vec::new();
+    let shared = match (text("ca.crt"), text("ca.key"), text("sa.key")) {
         (Some(certificate), Some(key), Some(signing)) => {
-            Ok(Ok(Shared { authority: Pair { certificate, key }, signing }))
+            Shared { authority: Pair { certificate, key }, signing }
         }
         (None, None, None) => {
             let shared = first()?;
-            match storage.write(writes(&shared)).await {
-                Ok(Written::Done { .. }) => Ok(Ok(shared)),
-                Ok(Written::Refused { .. }) => Ok(Err("another server was faster".to_owned())),
-                Err(error) => again(error),
-            }
+            writes.extend(pair_writes("ca", &shared.authority));
+            writes.push(write("sa.key", &shared.signing));
+            shared
         }
-        _ => Err("the store has a part of /kstore/pki/ only: delete it, and keys are made anew"
-            .to_owned()),
+        _ => return Err(PARTIAL.to_owned()),
+    };
+    let front_proxy = match (text("front-proxy-ca.crt"), text("front-proxy-ca.key")) {
+        (Some(certificate), Some(key)) => Pair { certificate, key },
+        (None, None) => {
+            let made =
+                Authority::create_named("front-proxy-ca", now).map_err(|why| why.to_string())?;
+            writes.extend(pair_writes("front-proxy-ca", made.pair()));
+            made.pair().clone()
+        }
+        _ => return Err(PARTIAL.to_owned()),
+    };
+    if writes.is_empty() {
+        return Ok(Ok((shared, front_proxy)));
+    }
+    match storage.write(writes).await {
+        Ok(Written::Done { .. }) => Ok(Ok((shared, front_proxy))),
+        Ok(Written::Refused { .. }) => Ok(Err("another server was faster".to_owned())),
+        Err(error) => again(error),
     }
 }
 
-fn again(error: StorageError) -> Result<Result<Shared, String>, String> {
+const PARTIAL: &str =
+    "the store has a part of /kstore/pki/ only: delete it, and keys are made anew";
+
+fn again(error: StorageError) -> Result<Result<Agreed, String>, String> {
     match error {
         StorageError::Unavailable(why) => Ok(Err(why)),
         error => Err(error.to_string()),
     }
 }
 
-fn writes(shared: &Shared) -> Vec<Guarded> {
-    let Shared { authority: Pair { certificate, key }, signing } = shared;
-    let files = [("ca.crt", certificate), ("ca.key", key), ("sa.key", signing)];
-    let write = |(name, text): (&str, &String)| Guarded {
-        key: [START, name.as_bytes()].concat().into(),
-        expected: 0,
-        value: Some(Bytes::from(text.clone())),
-        lease: 0,
-    };
-    files.map(write).to_vec()
+fn pair_writes(name: &str, pair: &Pair) -> [Guarded; 2] {
+    [write(&format!("{name}.crt"), &pair.certificate), write(&format!("{name}.key"), &pair.key)]
+}
+
+fn write(name: &str, text: &str) -> Guarded {
+    let key = [START, name.as_bytes()].concat().into();
+    Guarded { key, expected: 0, value: Some(Bytes::from(text.to_owned())), lease: 0 }
 }

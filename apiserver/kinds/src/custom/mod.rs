@@ -28,7 +28,7 @@ use crate::{Column, Kind, Name};
 
 pub use definition::Definition;
 pub(crate) use definition::settle_metadata;
-pub(crate) use versions::rank;
+pub use versions::rank;
 
 use columns::Cells;
 

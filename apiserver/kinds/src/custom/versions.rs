@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use kstore_objects::object::{self, Object, objects};
 
 /// Where a version stands among others; the first is preferred.
-pub(crate) fn rank(version: &str) -> (Reverse<u8>, Reverse<u64>, Reverse<u64>, String) {
+#[must_use]
+pub fn rank(version: &str) -> (Reverse<u8>, Reverse<u64>, Reverse<u64>, String) {
     let numbers = version.strip_prefix('v').and_then(|rest| {
         let end = rest.find(|character: char| !character.is_ascii_digit()).unwrap_or(rest.len());
         let major: u64 = rest[..end].parse().ok()?;
