@@ -29,9 +29,10 @@ pub(crate) enum Kind {
     Call(Call),
     List(Vec<Item>),
     Map(Vec<Entry>),
-    /// An object with a type.
+    /// A struct literal, `Object.spec{replicas: 1}`. The keys are string literals.
     Object {
         name: String,
+        fields: Vec<Entry>,
     },
     Fold(Box<Fold>),
 }
@@ -108,11 +109,11 @@ impl Expr {
     /// All that stand directly in it.
     pub(crate) fn parts(&self) -> Vec<&Self> {
         match &self.kind {
-            Kind::Literal(_) | Kind::Name(_) | Kind::Object { .. } => Vec::new(),
+            Kind::Literal(_) | Kind::Name(_) => Vec::new(),
             Kind::Select { of, .. } => vec![of],
             Kind::Call(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
             Kind::List(items) => items.iter().map(|item| &item.value).collect(),
-            Kind::Map(entries) => {
+            Kind::Map(entries) | Kind::Object { fields: entries, .. } => {
                 entries.iter().flat_map(|entry| [&entry.key, &entry.value]).collect()
             }
             Kind::Fold(fold) => {

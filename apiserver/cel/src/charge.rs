@@ -3,9 +3,13 @@
 use crate::calls::length;
 use crate::value::Value;
 
-/// What it costs to make a list, or a map.
+/// What it costs to make a list, a map, or a struct.
 pub(crate) const LIST: u64 = 10;
 pub(crate) const MAP: u64 = 30;
+pub(crate) const STRUCT: u64 = 40;
+
+/// What an authorization check costs: two of them fit into one expression.
+const ACCESS_CHECK: u64 = 350_000;
 
 /// Tenths of the length of a text are what it costs to go over it, and quarters of that of a pattern to use it.
 pub(crate) const TEXT: f64 = 0.1;
@@ -57,6 +61,9 @@ pub(crate) fn call(
         "url" | "lowerAscii" | "upperAscii" | "substring" | "trim" | "cidr" | "isIP" | "isCIDR"
         | "quantity" | "isQuantity" | "semver" | "isSemver" | "startsWith" | "endsWith"
         | "format" | "strings.quote" => text(0),
+        "jsonpatch.escapeKey" => text(0),
+        "check" => ACCESS_CHECK,
+        "fieldSelector" | "labelSelector" => LIST + text(1) + at(1).div_ceil(2) * (LIST + STRUCT),
         "ip" if overload != "cidr_ip" => text(0),
         "string" | "bytes" if matches!(overload, "bytes_to_string" | "string_to_bytes") => text(0),
         "replace" | "split" | "ip.isCanonical" => scaled(at(0), 2.0 * TEXT),

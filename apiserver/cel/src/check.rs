@@ -1,12 +1,12 @@
 //! The types of all parts of an expression, and which functions are meant.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::ast::{Call, Expr, Fold, Given, Kind, Literal};
+use crate::ast::{Call, Entry, Expr, Fold, Given, Kind, Literal};
 use crate::faults::Fault;
 use crate::functions::{self, Overload};
-use crate::types::{Known, Rest, Type};
+use crate::shape::Shape;
+use crate::types::{Known, Own, Rest, Type};
 
 /// What a checked expression is.
 #[derive(Debug)]
@@ -18,17 +18,44 @@ pub(crate) struct Checked {
     pub(crate) faults: Vec<Fault>,
 }
 
-/// The variables that an expression may use.
-pub(crate) type Variables = BTreeMap<String, Type>;
+/// The names that an expression may use.
+#[derive(Debug, Default)]
+pub(crate) struct Declarations<'a> {
+    pub(crate) globals: Vec<(&'static str, Type)>,
+    /// The fields of `variables`.
+    pub(crate) variables: Option<&'a BTreeMap<String, Declared>>,
+    /// The greatest height among them.
+    pub(crate) highest_variable: usize,
+    /// Whether `Object{..}`, `JSONPatch{..}` and `jsonpatch.escapeKey` exist.
+    pub(crate) has_patch_types: bool,
+}
 
-pub(crate) fn check(expr: &Expr, parts: usize, variables: &Variables) -> Checked {
+/// A variable of a policy.
+#[derive(Debug)]
+pub(crate) struct Declared {
+    /// Its position among the variables.
+    pub(crate) index: usize,
+    pub(crate) of: Type,
+    /// See [`crate::compile::Compiled::height`].
+    pub(crate) height: usize,
+}
+
+/// The one global that has a dot in its name.
+pub(crate) const REQUEST_RESOURCE: &str = "authorizer.requestResource";
+
+pub(crate) fn check(expr: &Expr, parts: usize, declarations: &Declarations<'_>) -> Checked {
     let mut checker = Checker {
         types: vec![Type::Dyn; parts],
         overloads: vec![Vec::new(); parts],
         faults: Vec::new(),
         known: Known::default(),
         open: 0,
-        scopes: variables.iter().map(|(name, of)| (name.clone(), of.clone())).collect(),
+        scopes: declarations
+            .globals
+            .iter()
+            .map(|(name, of)| ((*name).to_owned(), of.clone()))
+            .collect(),
+        declarations,
     };
     checker.check(expr);
     let Checker { types, known, overloads, faults, .. } = checker;
@@ -36,7 +63,8 @@ pub(crate) fn check(expr: &Expr, parts: usize, variables: &Variables) -> Checked
     Checked { types, overloads, faults }
 }
 
-struct Checker {
+struct Checker<'a> {
+    declarations: &'a Declarations<'a>,
     types: Vec<Type>,
     overloads: Vec<Vec<&'static str>>,
     faults: Vec<Fault>,
@@ -47,7 +75,7 @@ struct Checker {
     scopes: Vec<(String, Type)>,
 }
 
-impl Checker {
+impl Checker<'_> {
     fn fault(&mut self, of: &Expr, text: String) {
         self.faults.push(Fault { at: of.at, text });
     }
@@ -109,9 +137,36 @@ impl Checker {
                 let key = key.unwrap_or_else(|| self.fresh());
                 Type::map(key, value.unwrap_or_else(|| self.fresh()))
             }
-            Kind::Object { name } => self.undeclared(expr, name),
+            Kind::Object { name, fields } => self.struct_literal(expr, name, fields),
             Kind::Fold(fold) => self.fold(fold),
         }
+    }
+
+    fn struct_literal(&mut self, expr: &Expr, name: &str, fields: &[Entry]) -> Type {
+        let is_patch_type = matches!(name, "JSONPatch" | "Object") || name.starts_with("Object.");
+        if !(is_patch_type && self.declarations.has_patch_types) {
+            return self.undeclared(expr, name);
+        }
+        for Entry { key, value, given } in fields {
+            let Kind::Literal(Literal::Text(field)) = &key.kind else { continue };
+            let found = self.element(value, *given);
+            let wanted = self.defined(key, field, struct_field(name, field));
+            if !self.known.fit(&wanted, &found) {
+                let text = format!(
+                    "expected type of field '{field}' is '{wanted}' but provided type is '{found}'"
+                );
+                self.fault(key, text);
+            }
+        }
+        Type::Struct(name.into())
+    }
+
+    /// The type of a field, or a fault if there is no such field.
+    fn defined(&mut self, expr: &Expr, field: &str, found: Option<Type>) -> Type {
+        found.unwrap_or_else(|| {
+            self.fault(expr, format!("undefined field '{field}'"));
+            Type::Error
+        })
     }
 
     fn variable(&self, name: &str) -> Option<Type> {
@@ -121,7 +176,9 @@ impl Checker {
     }
 
     fn select(&mut self, expr: &Expr, of: &Expr, field: &str) -> Type {
-        let name = expr.qualified_name().filter(|_| field.starts_with(char::is_uppercase));
+        let name = expr
+            .qualified_name()
+            .filter(|name| field.starts_with(char::is_uppercase) || name == REQUEST_RESOURCE);
         if let Some(found) = name.and_then(|name| self.variable(&name)) {
             return found;
         }
@@ -133,13 +190,14 @@ impl Checker {
         let (target, is_optional) = self.known.settled(&self.type_of(of), Rest::Open).unwrapped();
         let found = match &target {
             Type::Map(_, value) => (**value).clone(),
-            Type::Object(members) => match members.all.get(field) {
-                Some(shape) => shape.to_type(),
-                None => {
-                    self.fault(expr, format!("undefined field '{field}'"));
-                    Type::Error
-                }
-            },
+            Type::Object(members) => {
+                self.defined(expr, field, members.named(field).map(Shape::to_type))
+            }
+            Type::Struct(name) => self.defined(expr, field, struct_field(name, field)),
+            Type::Own(Own::Variables) => {
+                let declared = self.declarations.variables.and_then(|all| all.get(field));
+                self.defined(expr, field, declared.map(|declared| declared.of.clone()))
+            }
             Type::Own(own) if own.name().starts_with("kubernetes.") => {
                 self.fault(expr, format!("unexpected failed resolution of '{}'", own.name()));
                 Type::Error
@@ -174,6 +232,7 @@ impl Checker {
         };
         let qualified = target.qualified_name().map(|prefix| format!("{prefix}.{name}"));
         if let Some(qualified) = qualified
+            && (self.declarations.has_patch_types || qualified != "jsonpatch.escapeKey")
             && let Some(overloads) = functions::named(&qualified)
         {
             return self.resolve(expr, (&qualified, overloads), None, &call.args);
@@ -247,16 +306,22 @@ impl Checker {
         result
     }
 
+    /// The type of an element of a literal; behind a `?`, that of the optional's content.
+    fn element(&mut self, item: &Expr, given: Given) -> Type {
+        let own = self.check(item);
+        if given == Given::Always {
+            return own;
+        }
+        let (inside, is_one) = own.unwrapped();
+        if !is_one && inside != Type::Dyn {
+            self.mismatch(item, &Type::optional(inside.clone()), &inside);
+        }
+        inside
+    }
+
     /// The type of all items so far, and of another one.
     fn join(&mut self, joined: &mut Option<Type>, item: &Expr, given: Given) {
-        let mut own = self.check(item);
-        if given == Given::Optional {
-            let (inside, is_one) = own.unwrapped();
-            if !is_one && inside != Type::Dyn {
-                self.mismatch(item, &Type::optional(inside.clone()), &inside);
-            }
-            own = inside;
-        }
+        let own = self.element(item, given);
         *joined = Some(match joined.take() {
             None => own,
             Some(before) if self.known.fit(&before, &own) => Known::most_general(&before, &own),
@@ -309,7 +374,11 @@ impl Checker {
     }
 }
 
-/// The variables of a rule.
-pub(crate) fn variables(of: &[(&str, Type)]) -> Arc<Variables> {
-    Arc::new(of.iter().map(|(name, of)| ((*name).to_owned(), of.clone())).collect())
+/// The type of a field of a struct literal. Any field of an `Object` is dynamic.
+fn struct_field(name: &str, field: &str) -> Option<Type> {
+    match (name, field) {
+        ("JSONPatch", "op" | "path" | "from") => Some(Type::Text),
+        ("JSONPatch", field) if field != "value" => None,
+        _ => Some(Type::Dyn),
+    }
 }

@@ -128,7 +128,7 @@ impl Estimate<'_> {
                 (Of::List(items, _), "@items" | "@values") => items,
                 (Of::Map(values), "@items" | "@values") => values,
                 (Of::Map(_), "@keys") => return Some(Span::NOTHING),
-                (Of::Object(members), name) => members.all.get(name)?,
+                (Of::Object(members), name) => members.named(name)?,
                 _ => return None,
             };
         }

@@ -170,6 +170,21 @@ minor: .semver_minor(semver) int
 patch: .semver_patch(semver) int
 validate: .format-validate(format, string) optional(list(string))
 format.named: format-named(string) optional(format)
+jsonpatch.escapeKey: string_jsonpatch_escapeKey_string(string) string
+path: .authorizer_path(authorizer, string) path_check
+group: .authorizer_group(authorizer, string) group_check
+serviceAccount: .authorizer_serviceaccount(authorizer, string, string) authorizer
+resource: .groupcheck_resource(group_check, string) resource_check
+subresource: .resourcecheck_subresource(resource_check, string) resource_check
+namespace: .resourcecheck_namespace(resource_check, string) resource_check
+name: .resourcecheck_name(resource_check, string) resource_check
+fieldSelector: .authorizer_fieldselector(resource_check, string) resource_check
+labelSelector: .authorizer_labelselector(resource_check, string) resource_check
+check: .pathcheck_check(path_check, string) decision; .resourcecheck_check(resource_check, string) decision
+allowed: .decision_allowed(decision) bool
+reason: .decision_reason(decision) string
+errored: .decision_errored(decision) bool
+error: .decision_error(decision) string
 ";
 
 /// Names of types that can be compared, and as they stand in the ids of comparisons.
@@ -296,6 +311,11 @@ fn read(text: &str) -> Type {
         "url" => Type::Own(Own::Url),
         "semver" => Type::Own(Own::Semver),
         "format" => Type::Own(Own::Format),
+        "authorizer" => Type::Own(Own::Authorizer),
+        "path_check" => Type::Own(Own::PathCheck),
+        "group_check" => Type::Own(Own::GroupCheck),
+        "resource_check" => Type::Own(Own::ResourceCheck),
+        "decision" => Type::Own(Own::Decision),
         other => simple(other).unwrap_or(Type::Dyn),
     }
 }

@@ -1,4 +1,5 @@
-//! The expression language of Kubernetes (CEL): rules of custom resources are written in it.
+//! The expression language of Kubernetes (CEL): rules of custom resources ([`Rule`]), and policies and match
+//! conditions ([`admission`]) are written in it.
 //!
 //! ```text
 //!   text ─► lexer ─► parser, macros ─► check ─┬─► estimate   what it may cost at most
@@ -8,10 +9,12 @@
 //! What is wrong is told in upstream's words. Whoever writes a rule decides what the server computes, so all of it is
 //! bounded: how long and how deep an expression is, what a run costs, and how many values it compares.
 
+pub mod admission;
 mod ast;
 mod calls;
 mod charge;
 mod check;
+mod compile;
 mod convert;
 mod estimate;
 mod faults;

@@ -101,14 +101,14 @@ impl Make<'_> {
     fn renumber(&mut self, expr: &mut Expr) {
         expr.id = self.parser.node(expr.at, Kind::Literal(Literal::Null)).id;
         match &mut expr.kind {
-            Kind::Literal(_) | Kind::Name(_) | Kind::Object { .. } => {}
+            Kind::Literal(_) | Kind::Name(_) => {}
             Kind::Select { of, .. } => self.renumber(of),
             Kind::Call(call) => {
                 call.target.iter_mut().for_each(|target| self.renumber(target));
                 call.args.iter_mut().for_each(|arg| self.renumber(arg));
             }
             Kind::List(items) => items.iter_mut().for_each(|item| self.renumber(&mut item.value)),
-            Kind::Map(entries) => {
+            Kind::Map(entries) | Kind::Object { fields: entries, .. } => {
                 for entry in entries {
                     self.renumber(&mut entry.key);
                     self.renumber(&mut entry.value);

@@ -207,6 +207,7 @@ pub(crate) fn equal(a: &Value<'_>, b: &Value<'_>, left: &mut usize) -> Result<bo
         }
         (Value::List(a), Value::List(b)) => equal_lists(a, b, left)?,
         (Value::Map(a), Value::Map(b)) => equal_maps(a, b, left)?,
+        (Value::Struct(a), Value::Struct(b)) => a.0 == b.0 && equal_maps(&a.1, &b.1, left)?,
         (Value::Type(a), Value::Type(b)) | (Value::Format(a), Value::Format(b)) => a == b,
         (Value::Optional(Some(a)), Value::Optional(Some(b))) => equal(a, b, left)?,
         (Value::Optional(a), Value::Optional(b)) => a.is_none() && b.is_none(),
@@ -280,6 +281,7 @@ fn equal_maps(a: &Map<'_>, b: &Map<'_>, left: &mut usize) -> Result<bool, Failur
     if a.len() != b.len() {
         return Ok(false);
     }
+    *left = left.checked_sub(a.len() / 4).ok_or(Failure::TooExpensive)?;
     for key in a.keys() {
         let same = match (a.get(&key)?, b.get(&key)?) {
             (Some(a), Some(b)) => equal(&a, &b, left)?,

@@ -345,16 +345,34 @@ impl Parser {
             let args = self.list(")", Self::expression)?;
             return macros::call(self, at_bracket, name, None, args);
         }
-        if self.take("{").is_some() {
-            // There are no types of which one could be made: the checker says so.
-            self.list("}", |own| {
-                own.name()?;
-                own.expect(":")?;
-                own.expression()
-            })?;
-            return Ok(self.node(at_bracket, Kind::Object { name }));
+        if self.is_struct_next() {
+            return self.struct_literal(name);
         }
         Ok(self.node(at, Kind::Name(name)))
+    }
+
+    /// Whether the rest of a qualified name and a `{` come next.
+    fn is_struct_next(&self) -> bool {
+        let mut rest = self.tokens.get(self.at..).unwrap_or_default();
+        while let [(Token::Sign("."), _), (Token::Name(_), _), behind @ ..] = rest {
+            rest = behind;
+        }
+        matches!(rest, [(Token::Sign("{"), _), ..])
+    }
+
+    fn struct_literal(&mut self, mut name: String) -> Parsed<Expr> {
+        while self.take(".").is_some() {
+            name.extend([".", &self.name()?]);
+        }
+        let at = self.expect("{")?;
+        let fields = self.list("}", |own| {
+            let given = own.given();
+            let field = Kind::Literal(Literal::Text(own.name()?));
+            let colon = own.expect(":")?;
+            Ok(Entry { key: own.node(colon, field), value: own.expression()?, given })
+        })?;
+        let name = name.trim_start_matches('.').to_owned();
+        Ok(self.node(at, Kind::Object { name, fields }))
     }
 
     fn literal(&mut self, token: &Token) -> Parsed<Literal> {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use kstore_objects::structural::Pattern;
 
-use crate::ast::{Call, Expr, Given, Kind, Literal};
-use crate::check::Checked;
+use crate::ast::{Call, Entry, Expr, Given, Kind, Literal};
+use crate::check::{Checked, REQUEST_RESOURCE};
 use crate::operators::COMPARISONS;
-use crate::types::Type;
+use crate::types::{Own, Type};
 use crate::value::{Failure, Key, Text, Value};
 
 /// A part of a plan.
@@ -37,6 +37,8 @@ pub(crate) enum Plan {
     },
     List(Vec<(Self, Given)>),
     Map(Vec<(Self, Self, Given)>),
+    /// A struct literal: the name of its type, and its fields.
+    Struct(Box<str>, Vec<(Self, Self, Given)>),
     Call(Box<Planned>),
     Fold(Box<Fold>),
 }
@@ -93,6 +95,12 @@ impl Plan {
         Ok(match &expr.kind {
             Kind::Literal(literal) => Self::Value(value(literal)),
             Kind::Name(name) => Self::Name(name.trim_start_matches('.').into()),
+            Kind::Select { .. }
+                if checked.types[expr.id] == Type::Own(Own::ResourceCheck)
+                    && expr.qualified_name().is_some_and(|name| name == REQUEST_RESOURCE) =>
+            {
+                Self::Name(REQUEST_RESOURCE.into())
+            }
             Kind::Select { of, field, is_test } => Self::Within {
                 of: boxed(of)?,
                 key: Box::new(Self::Value(Value::text(field))),
@@ -103,13 +111,10 @@ impl Plan {
                 let items = items.iter().map(|item| Ok((plan(&item.value)?, item.given)));
                 Self::List(items.collect::<Result<_, Failure>>()?).folded()
             }
-            Kind::Map(entries) => {
-                let entries = entries
-                    .iter()
-                    .map(|entry| Ok((plan(&entry.key)?, plan(&entry.value)?, entry.given)));
-                Self::Map(entries.collect::<Result<_, Failure>>()?).folded()
+            Kind::Map(entries) => Self::Map(Self::entries(entries, checked)?).folded(),
+            Kind::Object { name, fields } => {
+                Self::Struct(name.as_str().into(), Self::entries(fields, checked)?)
             }
-            Kind::Object { name } => return Err(Failure::new(format!("unknown type: {name}"))),
             Kind::Fold(fold) => Self::Fold(Box::new(Fold {
                 range: plan(&fold.range)?,
                 item: fold.item.as_str().into(),
@@ -121,6 +126,14 @@ impl Plan {
                 result: plan(&fold.result)?,
             })),
         })
+    }
+
+    fn entries(entries: &[Entry], checked: &Checked) -> Result<Vec<(Self, Self, Given)>, Failure> {
+        let plan = |expr| Self::of(expr, checked);
+        entries
+            .iter()
+            .map(|entry| Ok((plan(&entry.key)?, plan(&entry.value)?, entry.given)))
+            .collect()
     }
 
     fn call(expr: &Expr, call: &Call, checked: &Checked) -> Result<Self, Failure> {
@@ -237,7 +250,7 @@ pub(crate) fn name_of(of: &Type) -> &'static str {
         Type::Time => "google.protobuf.Timestamp",
         Type::Uint => "uint",
         Type::List(_) => "list",
-        Type::Map(..) | Type::Object(_) => "map",
+        Type::Map(..) | Type::Object(_) | Type::Struct(_) => "map",
         Type::Meta(_) => "type",
         Type::Optional(_) => "optional_type",
         Type::Own(own) => own.name(),

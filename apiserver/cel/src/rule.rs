@@ -3,14 +3,15 @@
 use serde_json::Value as Json;
 
 use crate::ast::Kind;
-use crate::check::{check, variables};
+use crate::check::Declarations;
+use crate::compile::{Compiled, compile};
+use crate::estimate;
 use crate::operators::COMPARISONS;
 use crate::plan::Plan;
 use crate::run::run;
 use crate::shape::Shape;
 use crate::types::Type;
 use crate::value::{Failure, Value};
-use crate::{estimate, faults, literals, parser};
 
 /// What an expression shall give.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,22 +79,12 @@ impl Rule {
     /// # Errors
     /// What is wrong with it, in upstream's words.
     pub fn read(text: &str, shape: &Shape, old: Old, wanted: Wanted) -> Result<Self, String> {
-        let source: Vec<char> = text.chars().collect();
-        let failed = |faults| Err(format!("compilation failed: {}", faults::show(&source, faults)));
-        let (expr, parts) = match parser::parse(&source) {
-            Ok(read) => read,
-            Err(faults) => return failed(faults),
-        };
         let own = shape.to_type();
         let before = if old == Old::Optional { Type::optional(own.clone()) } else { own.clone() };
-        let variables = variables(&[("self", own), ("oldSelf", before)]);
-        let mut checked = check(&expr, parts, &variables);
-        if checked.faults.is_empty() {
-            checked.faults = literals::check(&expr, &checked);
-        }
-        if !checked.faults.is_empty() {
-            return failed(checked.faults);
-        }
+        let globals = vec![("self", own), ("oldSelf", before)];
+        let Compiled { expr, checked, .. } =
+            compile(text, &Declarations { globals, ..Declarations::default() })
+                .map_err(|faults| format!("compilation failed: {faults}"))?;
         let (type_wanted, name) = match wanted {
             Wanted::Bool => (Type::Bool, "cel expression must evaluate to a bool"),
             Wanted::Text => (Type::Text, "messageExpression must evaluate to a string"),
@@ -126,7 +117,7 @@ impl Rule {
         };
         let mut variables = vec![("self", Value::of(now, shape))];
         variables.extend(old.map(|old| ("oldSelf", old)));
-        let ran = run(&self.plan, variables, budget.each, &mut budget.work);
+        let ran = run(&self.plan, variables, None, budget.each, &mut budget.work);
         let outcome = match ran.found {
             Ok(Value::Bool(value)) => Outcome::Bool(value),
             Ok(Value::Text(text)) => Outcome::Text(text.to_string()),

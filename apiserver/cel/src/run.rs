@@ -6,8 +6,9 @@ use std::sync::Arc;
 use kstore_objects::structural::Pattern;
 
 use crate::ast::Given;
+use crate::calls::authorizer::{self, Authorizer};
 use crate::calls::{self, text};
-use crate::charge::{self, LIST, MAP};
+use crate::charge::{self, LIST, MAP, STRUCT};
 use crate::operators::{add, equal};
 use crate::plan::{Access, Fold, Plan, Planned};
 use crate::value::{Failure, Found, Items, Key, List, Map, Value};
@@ -19,15 +20,25 @@ pub(crate) struct Outcome<'a> {
     pub(crate) cost: u64,
 }
 
+/// What admission gives a run beside its globals.
+pub(crate) trait Host<'a> {
+    /// The value of `variables.<name>`, if there is such a variable.
+    fn variable(&mut self, name: &str, work: &mut usize) -> Option<Found<'a>>;
+
+    fn authorizer(&self) -> Option<&'a dyn Authorizer>;
+}
+
 /// Runs a plan with its variables; it ends when it has cost more than `most`.
 pub(crate) fn run<'a>(
     plan: &'a Plan,
     variables: Vec<(&'a str, Found<'a>)>,
+    host: Option<&mut dyn Host<'a>>,
     most: u64,
     work: &mut usize,
 ) -> Outcome<'a> {
     let patterns = BTreeMap::new();
-    let mut runner = Runner { scopes: variables, cost: 0, most, left: *work, patterns };
+    let host = host.map(|host| host as &mut dyn Host<'a>);
+    let mut runner = Runner { scopes: variables, host, cost: 0, most, left: *work, patterns };
     let found = runner.value(plan);
     *work = runner.left;
     let found = if runner.cost > most { Err(Failure::TooExpensive) } else { found };
@@ -60,7 +71,8 @@ pub(crate) fn constant(plan: &Plan) -> Found<'static> {
     }
 }
 
-struct Runner<'a> {
+struct Runner<'a, 'h> {
+    host: Option<&'h mut dyn Host<'a>>,
     /// Variables; later ones hide earlier ones.
     scopes: Vec<(&'a str, Found<'a>)>,
     cost: u64,
@@ -78,7 +90,7 @@ fn flag(of: Found<'_>) -> Result<bool, Failure> {
     }
 }
 
-impl<'a> Runner<'a> {
+impl<'a> Runner<'a, '_> {
     fn charge(&mut self, cost: u64) -> Result<(), Failure> {
         self.cost = self.cost.saturating_add(cost);
         if self.cost > self.most { Err(Failure::TooExpensive) } else { Ok(()) }
@@ -118,7 +130,10 @@ impl<'a> Runner<'a> {
                 other => Ok(other),
             },
             Plan::List(items) => self.list(items),
-            Plan::Map(entries) => self.map(entries),
+            Plan::Map(entries) => self.map(entries, MAP).map(Value::Map),
+            Plan::Struct(name, fields) => {
+                Ok(Value::Struct(Arc::new((name, self.map(fields, STRUCT)?))))
+            }
             Plan::Call(call) => self.call(call),
             Plan::Fold(fold) => self.fold(fold),
         }
@@ -156,7 +171,7 @@ impl<'a> Runner<'a> {
             of => (of, access == Access::Optional),
         };
         let key = if key.is_path() { self.path(key) } else { self.value(key) };
-        let found = key.and_then(|key| look(&of, &key).map(|found| (found, key)));
+        let found = key.and_then(|key| self.member(&of, &key).map(|found| (found, key)));
         if matches!(&found, Ok((Some(_), _))) || !is_optional || access == Access::Test {
             self.charge(1)?;
         }
@@ -177,6 +192,33 @@ impl<'a> Runner<'a> {
         }
     }
 
+    fn member(&mut self, of: &Value<'a>, key: &Value<'a>) -> Result<Option<Value<'a>>, Failure> {
+        self.work(text_length(key) / 64)?;
+        match (of, key, &mut self.host) {
+            (Value::Variables, Value::Text(name), Some(host)) => {
+                host.variable(name, &mut self.left).transpose()
+            }
+            _ => look(of, key),
+        }
+    }
+
+    /// Counts all that lies within a value as work. Values share their parts, so one that was cheap to build can be
+    /// exponentially large for a function that traverses it.
+    fn traverse(&mut self, value: &Value<'a>) -> Result<(), Failure> {
+        self.work(1 + text_length(value) / 16)?;
+        match value {
+            Value::Bytes(bytes) => self.work(bytes.len() / 16),
+            Value::List(list) => {
+                list.items.iter().flatten().try_for_each(|item| self.traverse(&item))
+            }
+            Value::Map(map) => map.keys().iter().try_for_each(|key| {
+                self.traverse(key)?;
+                map.get(key).ok().flatten().map_or(Ok(()), |value| self.traverse(&value))
+            }),
+            _ => Ok(()),
+        }
+    }
+
     /// `&&` and `||`: what decides hides faults of the other side.
     fn logic(&mut self, plan: &'a Plan) -> Found<'a> {
         let (a, b, decides) = match plan {
@@ -184,6 +226,7 @@ impl<'a> Runner<'a> {
             Plan::Or(a, b) => (a, b, true),
             other => return self.value(other),
         };
+        self.work(1)?;
         let mut fault = None;
         for side in [a, b] {
             let found = self.value(side);
@@ -212,6 +255,7 @@ impl<'a> Runner<'a> {
     }
 
     fn list(&mut self, items: &'a [(Plan, Given)]) -> Found<'a> {
+        self.work(ITEM * items.len())?;
         let mut made = Vec::with_capacity(items.len());
         let mut fault = None;
         for (item, how) in items {
@@ -227,11 +271,12 @@ impl<'a> Runner<'a> {
         fault.map_or(Ok(Value::list(made)), Err)
     }
 
-    fn map(&mut self, entries: &'a [(Plan, Plan, Given)]) -> Found<'a> {
+    fn map(&mut self, entries: &'a [(Plan, Plan, Given)], cost: u64) -> Result<Map<'a>, Failure> {
         let mut made = BTreeMap::new();
         let mut fault = None;
         for (key, value, how) in entries {
             let entered = self.value(key).and_then(|key| {
+                self.work(ENTRY + text_length(&key) / 16)?;
                 let value = given(self.value(value)?, *how)?;
                 enter(&mut made, key, value)
             });
@@ -240,8 +285,8 @@ impl<'a> Runner<'a> {
                 break;
             }
         }
-        self.charge(MAP)?;
-        fault.map_or(Ok(Value::Map(Map::Made(made.into()))), Err)
+        self.charge(cost)?;
+        fault.map_or(Ok(Map::Made(made.into())), Err)
     }
 
     fn call(&mut self, call: &'a Planned) -> Found<'a> {
@@ -273,6 +318,9 @@ impl<'a> Runner<'a> {
         }
         let read: usize = args.iter().map(text_length).sum();
         self.work(read / bytes_a_step(&call.function))?;
+        if TRAVERSING.contains(&&*call.function) {
+            args.iter().try_for_each(|arg| self.traverse(arg))?;
+        }
         let found = match (fault, &call.pattern, args.as_slice()) {
             (Some(fault), ..) => Err(fault),
             (None, Some(pattern), [Value::Text(within), _, most @ ..]) => {
@@ -286,6 +334,12 @@ impl<'a> Runner<'a> {
                     self.patterns.insert((**pattern).into(), Pattern::new(pattern));
                 }
                 text::search(&call.function, within, &self.patterns[&**pattern], most)
+            }
+            (None, _, [Value::Authorization(target), rest @ ..])
+                if !matches!(&*call.function, "dyn" | "type" | "optional.of") =>
+            {
+                let authorizer = self.host.as_ref().and_then(|host| host.authorizer());
+                authorizer::call(&call.function, target, rest, authorizer)
             }
             (None, ..) => calls::call(&call.function, &args, &mut self.left),
         };
@@ -319,7 +373,14 @@ impl<'a> Runner<'a> {
             new.push(self.value(arg)?);
         }
         match (carried?, new.as_slice()) {
-            (Value::Map(map), new) => calls::insert(map, new),
+            (Value::Map(map), new) => {
+                let keys = match new {
+                    [Value::Map(more)] => more.keys(),
+                    pair => pair.iter().take(1).cloned().collect(),
+                };
+                self.work(keys.iter().map(|key| ENTRY + text_length(key) / 16).sum())?;
+                calls::insert(map, new)
+            }
             (Value::List(List { items: Items::Made(mut own), kind }), [Value::List(more)]) => {
                 let made = Arc::make_mut(&mut own);
                 for item in more.items.iter() {
@@ -349,7 +410,7 @@ impl<'a> Runner<'a> {
     }
 
     fn steps(&mut self, fold: &'a Fold, range: &Value<'a>, carried: usize) -> Result<(), Failure> {
-        let keys = match range {
+        let keys: Vec<Value<'a>> = match range {
             Value::List(list) => (0..list.items.len())
                 .map(|place| Value::Int(i64::try_from(place).unwrap_or(i64::MAX)))
                 .collect(),
@@ -359,6 +420,7 @@ impl<'a> Runner<'a> {
                 return Err(Failure::new(text));
             }
         };
+        self.work(keys.len() / 4)?;
         for key in keys {
             let value = || look(range, &key).map(|found| found.unwrap_or(Value::Null));
             let (item, second) = match (range, &fold.second) {
@@ -395,6 +457,14 @@ fn has_own_cost(plan: &Plan) -> bool {
     }
 }
 
+/// The work of keeping an item of a list, or an entry of a map: one for about 16 bytes.
+const ITEM: usize = 3;
+const ENTRY: usize = 8;
+
+/// Functions that visit all that lies within their arguments, for their result or for their cost.
+const TRAVERSING: [&str; 8] =
+    ["flatten", "format", "indexOf", "isSorted", "lastIndexOf", "max", "min", "sum"];
+
 /// What it takes to make a regular expression ready.
 const PATTERN: usize = 100_000;
 
@@ -402,6 +472,7 @@ fn text_length(of: &Value<'_>) -> usize {
     match of {
         Value::Text(text) => text.len(),
         Value::Url(url) => url.length(),
+        Value::Authorization(value) => value.length(),
         _ => 0,
     }
 }
@@ -433,6 +504,7 @@ fn actual(call: &Planned, args: &[Value<'_>]) -> &'static str {
 fn look<'a>(of: &Value<'a>, key: &Value<'a>) -> Result<Option<Value<'a>>, Failure> {
     match of {
         Value::Map(map) => map.get(key),
+        Value::Struct(value) => value.1.get(key),
         Value::List(list) => {
             let place = match (key, Key::of(key)) {
                 (Value::Int(_) | Value::Uint(_) | Value::Double(_), Some(Key::Number(place))) => {

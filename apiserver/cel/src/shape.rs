@@ -21,6 +21,17 @@ pub(crate) struct Members {
     pub(crate) all: BTreeMap<String, Shape>,
 }
 
+impl Members {
+    /// A member by its name in an expression. A reserved word need not be escaped behind a dot.
+    pub(crate) fn named(&self, name: &str) -> Option<&Shape> {
+        if RESERVED.contains(&name) { self.all.get(&escape(name)?) } else { self.all.get(name) }
+    }
+}
+
+/// The shape of values that have no schema.
+pub(crate) static UNTYPED: Shape =
+    Shape { of: Of::Untyped, most: REQUEST, least_text: 1, is_nullable: true };
+
 impl PartialEq for Members {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
@@ -41,6 +52,7 @@ pub struct Shape {
 /// The kind of a value.
 #[derive(Debug, Clone)]
 pub(crate) enum Of {
+    Untyped,
     IntOrText,
     Bool,
     Int,
@@ -80,11 +92,13 @@ impl Shape {
         Self::named(schema, place, "selfType")
     }
 
-    fn plain(of: Of, most: u64, least_text: u64) -> Self {
+    pub(crate) fn plain(of: Of, most: u64, least_text: u64) -> Self {
         Self { of, most, least_text, is_nullable: false }
     }
 
-    fn named(schema: &Value, place: Place, name: &str) -> Option<Self> {
+    /// The same with a name for its type, which error messages show.
+    #[must_use]
+    pub fn named(schema: &Value, place: Place, name: &str) -> Option<Self> {
         let mut shape = Self::typed(schema, place, name)?;
         shape.is_nullable = schema["nullable"] == true;
         Some(shape)
@@ -174,7 +188,7 @@ impl Shape {
     /// The type of its values.
     pub(crate) fn to_type(&self) -> Type {
         match &self.of {
-            Of::IntOrText => Type::Dyn,
+            Of::Untyped | Of::IntOrText => Type::Dyn,
             Of::Bool => Type::Bool,
             Of::Int => Type::Int,
             Of::Double => Type::Double,

@@ -33,6 +33,8 @@ pub(crate) enum Type {
     Own(Own),
     /// An object with known members.
     Object(Arc<Members>),
+    /// A struct that mutations build, by its name: `JSONPatch`, `Object`, `Object.spec`.
+    Struct(Arc<str>),
 }
 
 /// Types that functions of Kubernetes make and take.
@@ -44,16 +46,29 @@ pub(crate) enum Own {
     Url,
     Semver,
     Format,
+    Authorizer,
+    PathCheck,
+    GroupCheck,
+    ResourceCheck,
+    Decision,
+    /// The `variables` of a policy.
+    Variables,
 }
 
 impl Own {
-    pub(crate) const ALL: [(Self, &'static str); 6] = [
+    pub(crate) const ALL: [(Self, &'static str); 12] = [
         (Self::Ip, "net.IP"),
         (Self::Cidr, "net.CIDR"),
         (Self::Quantity, "kubernetes.Quantity"),
         (Self::Url, "kubernetes.URL"),
         (Self::Semver, "kubernetes.Semver"),
         (Self::Format, "kubernetes.NamedFormat"),
+        (Self::Authorizer, "kubernetes.authorization.Authorizer"),
+        (Self::PathCheck, "kubernetes.authorization.PathCheck"),
+        (Self::GroupCheck, "kubernetes.authorization.GroupCheck"),
+        (Self::ResourceCheck, "kubernetes.authorization.ResourceCheck"),
+        (Self::Decision, "kubernetes.authorization.Decision"),
+        (Self::Variables, "kubernetes.variables"),
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -83,6 +98,7 @@ impl fmt::Display for Type {
             Self::Optional(of) => write!(f, "optional_type({of})"),
             Self::Own(own) => f.write_str(own.name()),
             Self::Object(members) => f.write_str(&members.name),
+            Self::Struct(name) => f.write_str(name),
         }
     }
 }
@@ -214,7 +230,7 @@ impl Known {
     }
 
     fn settled_within(&self, of: &Type, rest: Rest, room: &mut usize) -> Type {
-        if *room == 0 {
+        if *room == 0 || !self.step() {
             return Type::Dyn;
         }
         *room -= 1;
@@ -266,6 +282,7 @@ impl Known {
                     | Type::Optional(_)
                     | Type::Own(_)
                     | Type::Object(_)
+                    | Type::Struct(_)
                     | Type::Duration
                     | Type::Time
             ),

@@ -9,8 +9,9 @@ use std::sync::Arc;
 use kstore_objects::schema::{quantity::Quantity, time};
 use serde_json::Value as Json;
 
-use crate::calls::{net::Cidr, url::Url};
-use crate::shape::{ListKind, Members, Of, Shape, unescape};
+use crate::calls::{authorizer::Authorization, net::Cidr, url::Url};
+use crate::shape::{ListKind, Members, Of, Shape, UNTYPED, unescape};
+use crate::types::Own;
 
 /// A value.
 #[derive(Debug, Clone)]
@@ -37,6 +38,12 @@ pub(crate) enum Value<'a> {
     Semver(Arc<semver::Version>),
     /// One of [`crate::functions::FORMATS`].
     Format(&'static str),
+    /// The `authorizer`, or what its functions give.
+    Authorization(Arc<Authorization>),
+    /// What a struct literal gives: the name of its type, and its fields.
+    Struct(Arc<(&'a str, Map<'a>)>),
+    /// The `variables` of a policy; [`crate::run::Host`] has their values.
+    Variables,
 }
 
 /// Seconds since 1970, and nanoseconds.
@@ -87,6 +94,8 @@ pub(crate) enum Map<'a> {
     /// A map of an object, and the shape of its values.
     Json(&'a serde_json::Map<String, Json>, &'a Shape),
     Object(&'a serde_json::Map<String, Json>, &'a Members),
+    /// A JSON object without a schema.
+    Untyped(&'a serde_json::Map<String, Json>),
 }
 
 /// A key of a map; numbers are equal whatever their types are.
@@ -184,6 +193,27 @@ impl<'a> Value<'a> {
             Self::Url(_) => "kubernetes.URL",
             Self::Semver(_) => "kubernetes.Semver",
             Self::Format(_) => "kubernetes.NamedFormat",
+            Self::Authorization(value) => value.stage.name(),
+            Self::Struct(value) if value.0 == "JSONPatch" => "JSONPatch",
+            Self::Struct(_) => "Object",
+            Self::Variables => Own::Variables.name(),
+        }
+    }
+
+    /// A JSON value without a schema.
+    fn untyped(json: &'a Json) -> Self {
+        match json {
+            Json::Null => Self::Null,
+            Json::Bool(value) => Self::Bool(*value),
+            Json::Number(number) => match number.as_i64() {
+                Some(whole) => Self::Int(whole),
+                None => Self::Double(number.as_f64().unwrap_or(f64::NAN)),
+            },
+            Json::String(text) => Self::Text(Text::Borrowed(text)),
+            Json::Array(items) => {
+                Self::List(List { items: Items::Json(items, &UNTYPED), kind: None })
+            }
+            Json::Object(members) => Self::Map(Map::Untyped(members)),
         }
     }
 
@@ -205,6 +235,7 @@ impl<'a> Value<'a> {
             return if shape.is_nullable { Ok(Self::Null) } else { Err(Failure::new(text)) };
         }
         match &shape.of {
+            Of::Untyped => Ok(Self::untyped(json)),
             Of::IntOrText => match json {
                 Json::String(text) => Ok(Self::Text(Text::Borrowed(text))),
                 json => json.as_i64().map(Self::Int).ok_or_else(|| {
@@ -296,7 +327,9 @@ impl<'a> Map<'a> {
     pub(crate) fn len(&self) -> usize {
         match self {
             Self::Made(entries) => entries.len(),
-            Self::Json(members, _) | Self::Object(members, _) => members.len(),
+            Self::Json(members, _) | Self::Object(members, _) | Self::Untyped(members) => {
+                members.len()
+            }
         }
     }
 
@@ -311,6 +344,9 @@ impl<'a> Map<'a> {
                     Key::of(key).and_then(|key| entries.get(&key).map(|(_, it)| it.clone()));
                 Ok(found)
             }
+            Self::Untyped(members) => {
+                Ok(text(key).ok().and_then(|key| members.get(&*key)).map(Value::untyped))
+            }
             Self::Json(members, shape) => {
                 members.get(&*text(key)?).map(|value| Value::of(value, shape)).transpose()
             }
@@ -318,7 +354,7 @@ impl<'a> Map<'a> {
                 let name = text(key)?;
                 let value = unescape(&name).and_then(|name| members.get(&name));
                 let value = value.filter(|value| !value.is_null());
-                let found = value.zip(of.all.get(&*name));
+                let found = value.zip(of.named(&name));
                 found.map(|(value, shape)| Value::of(value, shape)).transpose()
             }
         }
@@ -327,7 +363,7 @@ impl<'a> Map<'a> {
     pub(crate) fn keys(&self) -> Vec<Value<'a>> {
         match self {
             Self::Made(entries) => entries.values().map(|(key, _)| key.clone()).collect(),
-            Self::Json(members, _) => {
+            Self::Json(members, _) | Self::Untyped(members) => {
                 members.keys().map(|key| Value::Text(Text::Borrowed(key))).collect()
             }
             Self::Object(members, of) => {

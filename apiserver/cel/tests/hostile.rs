@@ -1,5 +1,6 @@
 //! Rules that are made to take forever, or all memory: each ends, and soon.
 
+use kstore_cel::admission::{Environment, Evaluation, Inputs, POLICY_BUDGET, Purpose};
 use kstore_cel::{Budget, Old, Outcome, Place, Rule, Shape, Wanted};
 use serde_json::{Value, json};
 
@@ -79,6 +80,13 @@ fn what_grows_and_what_takes_long_is_cancelled() {
         "self.texts.all(t, !self.text.matches(t + self.any.k1 + string(self.texts.size())) || t.matches(self.text))".to_owned(),
         doubled("['ab']", ".map(x, x + x)") + ".size() > 0",
         doubled("['ab']", ".map(x, '%s%s'.format([x, x]))") + ".size() > 0",
+        doubled("[dyn(1)]", ".map(x, dyn([x, x]))") + ".flatten(50).size() > 0",
+        doubled("[dyn(1)]", ".map(x, dyn([x, x]))") + ".indexOf(1) > 0",
+        doubled("[dyn(1)]", ".map(x, dyn([x, x]))") + ".all(x, '%s'.format([x]) != '')",
+        "self.texts.all(a, self.texts.exists(b, true))".to_owned(),
+        "self.texts.map(a, {self.text: 1}).size() > 0".to_owned(),
+        format!("self.texts.map(a, [a{}]).size() > 0", ",''".repeat(20_000)),
+        format!("self.texts.all(a, {})", ["true"; 10_000].join("&&")),
         doubled("[['a']]", ".map(x, x + x)") + ".all(l, l.sort().size() > 0)",
     ] {
         assert_eq!(judged(&rule, &world), CANCELLED, "{rule}");
@@ -101,9 +109,47 @@ fn what_doubles_while_it_is_read_is_refused() {
 fn no_bytes_make_the_reader_panic() {
     let world = world();
     let parts = [
-        "self", ".", "texts", "text", "(", ")", "[", "]", "{", "}", "?", ":", "'", "\"", "\\", "x",
-        "0", "1u", "1.5e", "-", "!", "&&", "||", "==", "in", ",", "all", "map", "has", "é", "\n",
-        "`a`", "r'", "b\"", "'''", "null", "%s", "format", "//",
+        "self",
+        ".",
+        "texts",
+        "text",
+        "(",
+        ")",
+        "[",
+        "]",
+        "{",
+        "}",
+        "?",
+        ":",
+        "'",
+        "\"",
+        "\\",
+        "x",
+        "0",
+        "1u",
+        "1.5e",
+        "-",
+        "!",
+        "&&",
+        "||",
+        "==",
+        "in",
+        ",",
+        "all",
+        "map",
+        "has",
+        "é",
+        "\n",
+        "`a`",
+        "r'",
+        "b\"",
+        "'''",
+        "null",
+        "%s",
+        "format",
+        "//",
+        "Object",
+        "Object.a{",
     ];
     let mut state = 7_u64;
     let mut next = |below: usize| {
@@ -115,5 +161,48 @@ fn no_bytes_make_the_reader_panic() {
         let length = 1 + next(12);
         let rule: String = (0..length).map(|_| parts[next(parts.len())]).collect();
         let _told = judged(&rule, &world);
+        let _program = Environment::default().compile(&rule, Purpose::ApplyConfiguration);
+    }
+}
+
+/// The result of a mutation that gives the last of a chain of variables. In `step`, `$` is the variable before.
+fn chained(first: &str, step: &str, length: usize) -> String {
+    let mut environment = Environment::default();
+    environment.declare_variable("v0", first);
+    for index in 1..=length {
+        let text = step.replace('$', &format!("variables.v{}", index - 1));
+        if let Some(error) = environment.declare_variable(&format!("v{index}"), &text).error() {
+            return error.to_owned();
+        }
+    }
+    let program = environment
+        .compile(&format!("Object{{a: variables.v{length}}}"), Purpose::ApplyConfiguration);
+    let object = json!({"text": "a".repeat(1_000_000)});
+    let inputs = Inputs { object: object.as_object(), ..Inputs::default() };
+    let result = Evaluation::new(&environment, inputs, POLICY_BUDGET).evaluate(&program);
+    result.map_or_else(|error| error.to_string(), |value| value.to_string())
+}
+
+#[test]
+fn a_variable_is_evaluated_once_however_often_it_is_read() {
+    assert_eq!(chained("1", "$ + $", 60), json!({"a": 1_u64 << 60}).to_string());
+}
+
+#[test]
+fn variables_neither_recurse_nor_grow_without_a_bound() {
+    for (first, step, length, wanted) in [
+        ("dyn(variables).v1", "$", 1, "no such key: v1"),
+        ("dyn(variables).v0", "$", 1, "no such key: v0"),
+        ("1", "$", 10_000, "max recursion depth exceeded"),
+        ("1", "$", 160, r#"{"a":1}"#),
+        ("1", "[[[[$]]]]", 60, "nested too deeply"),
+        ("1", "[$, $]", 60, "too large"),
+        ("object", "[$, $, $]", 3, "too large"),
+        ("object.text", "$ + $", 10, "cost limit exceeded"),
+        ("object[object.text]", "$", 5, "no such key: aaa"),
+        ("true", "$ && (object.text + object.text + object.text) != ''", 30, "cost budget"),
+    ] {
+        let told = chained(first, step, length);
+        assert!(told.len() < 5000 && told.contains(wanted), "{step}: {told:.300}");
     }
 }

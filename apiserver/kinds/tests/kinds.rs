@@ -604,16 +604,6 @@ fn what_is_probably_not_meant_is_warned_of() {
 }
 
 #[test]
-fn a_new_policy_is_said_to_guard_nothing_yet() {
-    for resource in ["validatingwebhookconfigurations", "mutatingadmissionpolicies"] {
-        let kind = kind_at("admissionregistration.k8s.io", "v1", resource);
-        let new = Object::new();
-        assert_eq!(kind.warnings(&new, None), ["kstore does not enforce this object yet"]);
-        assert!(kind.warnings(&new, Some(&new)).is_empty());
-    }
-}
-
-#[test]
 fn times_begin_now_where_the_rules_left_them_open() {
     let slices = kind_at("resource.k8s.io", "v1", "resourceslices");
     let mut slice = json!({"spec": {"devices": [

@@ -1,5 +1,6 @@
 //! What functions do.
 
+pub(crate) mod authorizer;
 pub(crate) mod format;
 mod lists;
 pub(crate) mod net;
@@ -180,6 +181,8 @@ fn optional<'a>(name: &str, args: &[Value<'a>]) -> Found<'a> {
         Value::Text(_) | Value::Bytes(_) => length(of) == Some(0),
         Value::List(list) => list.kind.is_none() && list.items.len() == 0,
         Value::Map(Map::Made(entries)) => entries.is_empty(),
+        Value::Map(Map::Untyped(members)) => members.is_empty(),
+        Value::Struct(value) => value.1.len() == 0,
         _ => false,
     };
     match (name, args) {

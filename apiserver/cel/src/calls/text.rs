@@ -76,6 +76,7 @@ pub(super) fn call<'a>(name: &str, text: &Text<'a>, rest: &[Value<'a>]) -> Optio
         ("substring", [Value::Int(begin), Value::Int(end)]) => {
             return Some(substring(own, *begin, *end));
         }
+        ("jsonpatch.escapeKey", []) => Value::text(own.replace('~', "~0").replace('/', "~1")),
         ("strings.quote", []) => Value::text(quoted(own)),
         _ => return None,
     }))

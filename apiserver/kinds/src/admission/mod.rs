@@ -1,7 +1,6 @@
 //! Who is asked before an object is written: webhooks, and policies that are written as expressions.
 //!
-//! These objects are kept and checked. Nobody asks the webhooks nor follows the policies yet, and whoever
-//! creates one is told so; expressions are not compiled, so that a wrong one is taken.
+//! Here these objects are defaulted and validated, and their expressions compiled. The API server enforces them.
 
 mod policies;
 mod rules;
@@ -21,7 +20,7 @@ const OF_ADMISSION: Row = Row {
     scope: Scope::Cluster,
     has_generation: true,
     unconditional_update: false,
-    warnings: warn_of_nothing,
+    warnings: warn_of_reserved_name,
     ..PLAIN
 };
 
@@ -60,7 +59,10 @@ pub(super) const MUTATING_POLICIES: Row = Row {
     ],
     cells: |policy, now| policy_cells(policy, "mutations", now),
     default: default_policy,
-    validate: policies::validate_mutating,
+    validate_create: policies::validate_mutating,
+    validate_update: |new, old, errors| {
+        policies::ratchet(policies::validate_mutating, new, old, errors)
+    },
     ..OF_ADMISSION
 };
 
@@ -106,7 +108,10 @@ pub(super) const VALIDATING_POLICIES: Row = Row {
     prepare_create: without_status,
     prepare_update: with_old_status,
     prepare_status_update: with_old_metadata,
-    validate: policies::validate_validating,
+    validate_create: policies::validate_validating,
+    validate_update: |new, old, errors| {
+        policies::ratchet(policies::validate_validating, new, old, errors)
+    },
     validate_status_update: policies::validate_status,
     ..OF_ADMISSION
 };
@@ -131,14 +136,10 @@ pub(super) const VALIDATING_WEBHOOKS: Row = Row {
     ..OF_WEBHOOKS
 };
 
-/// Nobody shall think that an object guards the cluster which is only kept.
-fn warn_of_nothing(object: &Object, old: Option<&Object>) -> Vec<String> {
+fn warn_of_reserved_name(object: &Object, _old: Option<&Object>) -> Vec<String> {
     /// The end of the names of objects that upstream reads from files.
     const RESERVED: &str = ".static.k8s.io";
     let mut warnings = Vec::new();
-    if old.is_none() {
-        warnings.push("kstore does not enforce this object yet".to_owned());
-    }
     if object::name(object).ends_with(RESERVED) {
         warnings.push(format!(
             "metadata.name: names ending with {RESERVED:?} are reserved for static manifest-based \

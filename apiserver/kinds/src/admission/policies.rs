@@ -1,14 +1,37 @@
-//! Whether policies and their bindings make sense, but for their expressions.
+//! Whether policies and their bindings make sense, and their expressions compile.
 
 use std::collections::BTreeSet;
 
 use kstore_cel::RESERVED;
+use kstore_cel::admission::{Environment, Purpose};
 use kstore_objects::field::{FieldErrors, Path};
 use kstore_objects::object::{self, Object, objects};
 use serde_json::{Value, json};
 
-use super::rules::{among, check_conditions, check_failure_policy, check_match, check_mutable};
+use super::rules::{
+    among, check_compiled, check_conditions, check_failure_policy, check_match, check_mutable,
+    environment_of,
+};
 use crate::fields::{choose, complain, conditions, labels, names};
+
+const NO_EXPRESSION: &str = "expression is not specified";
+
+/// Validates an update. Errors that the stored policy has, too, do not count: another version of the server may
+/// have accepted an expression that this one cannot compile.
+pub(super) fn ratchet(
+    validate: fn(&Object, &mut FieldErrors),
+    new: &Object,
+    old: &Object,
+    errors: &mut FieldErrors,
+) {
+    let (mut now, mut before) = (FieldErrors::default(), FieldErrors::default());
+    validate(new, &mut now);
+    if !now.0.is_empty() {
+        validate(old, &mut before);
+    }
+    let before: BTreeSet<String> = before.0.iter().map(ToString::to_string).collect();
+    errors.0.extend(now.0.into_iter().filter(|error| !before.contains(&error.to_string())));
+}
 
 /// Checks a policy that refuses requests.
 pub(super) fn validate_validating(policy: &Object, errors: &mut FieldErrors) {
@@ -17,7 +40,7 @@ pub(super) fn validate_validating(policy: &Object, errors: &mut FieldErrors) {
     let path = Path::new("spec");
     check_common(spec, &path, errors);
     check_conditions(spec, &path, errors);
-    check_variables(spec, &path, errors);
+    let environment = check_variables(spec, &path, errors);
     let lists = ["validations", "auditAnnotations"];
     if lists.iter().all(|list| object::list(spec, &[list]).is_empty()) {
         for list in lists {
@@ -26,9 +49,15 @@ pub(super) fn validate_validating(policy: &Object, errors: &mut FieldErrors) {
         }
     }
     for (index, validation) in objects(spec, &["validations"]).enumerate() {
-        check_validation(validation, &path.child("validations").index(index), errors);
+        check_validation(validation, &environment, &path.child("validations").index(index), errors);
     }
-    check_annotations(spec, object::name(policy), &path.child("auditAnnotations"), errors);
+    check_annotations(
+        spec,
+        object::name(policy),
+        &environment,
+        &path.child("auditAnnotations"),
+        errors,
+    );
 }
 
 /// What policies of both sorts have.
@@ -80,7 +109,9 @@ fn check_kind(kind: &Object, path: &Path, errors: &mut FieldErrors) {
     }
 }
 
-fn check_variables(spec: &Object, path: &Path, errors: &mut FieldErrors) {
+/// Checks the variables, and gives the environment in which they are declared.
+fn check_variables(spec: &Object, path: &Path, errors: &mut FieldErrors) -> Environment {
+    let mut environment = environment_of(spec);
     for (index, variable) in objects(spec, &["variables"]).enumerate() {
         let path = path.child("variables").index(index);
         let name = object::text(variable, &["name"]);
@@ -89,8 +120,12 @@ fn check_variables(spec: &Object, path: &Path, errors: &mut FieldErrors) {
         } else if !is_identifier(name) {
             errors.invalid(&path.child("name"), name, "must be a valid CEL identifier");
         }
-        need_expression(variable, "expression", "expression is not specified", &path, errors);
+        if let Some(text) = required_text(variable, "expression", NO_EXPRESSION, &path, errors) {
+            let program = environment.declare_variable(name, text);
+            check_compiled(program, &path.child("expression"), errors);
+        }
     }
+    environment
 }
 
 fn is_identifier(name: &str) -> bool {
@@ -100,25 +135,40 @@ fn is_identifier(name: &str) -> bool {
         && !RESERVED.contains(&name)
 }
 
-fn need_expression(
-    object: &Object,
+/// The text of a field that must not be blank.
+fn required_text<'a>(
+    object: &'a Object,
     field: &str,
     detail: &str,
     path: &Path,
     errors: &mut FieldErrors,
-) {
-    if object::text(object, &[field]).trim().is_empty() {
+) -> Option<&'a str> {
+    let text = object::text(object, &[field]);
+    if text.trim().is_empty() {
         errors.required(&path.child(field), detail);
+        return None;
     }
+    Some(text)
 }
 
-fn check_validation(validation: &Object, path: &Path, errors: &mut FieldErrors) {
+fn check_validation(
+    validation: &Object,
+    environment: &Environment,
+    path: &Path,
+    errors: &mut FieldErrors,
+) {
     const EMPTY: &str = "must be non-empty if specified";
-    need_expression(validation, "expression", "expression is not specified", path, errors);
+    if let Some(text) = required_text(validation, "expression", NO_EXPRESSION, path, errors) {
+        let program = environment.compile(text, Purpose::Condition);
+        check_compiled(&program, &path.child("expression"), errors);
+    }
     let text = |field| object::text(validation, &[field]);
     let is_blank = |text: &str| !text.is_empty() && text.trim().is_empty();
     if is_blank(text("messageExpression")) {
         errors.invalid(&path.child("messageExpression"), text("messageExpression"), EMPTY);
+    } else if !text("messageExpression").is_empty() {
+        let program = environment.compile(text("messageExpression"), Purpose::Message);
+        check_compiled(&program, &path.child("messageExpression"), errors);
     }
     let (message, at) = (text("message"), path.child("message"));
     if is_blank(message) {
@@ -131,7 +181,13 @@ fn check_validation(validation: &Object, path: &Path, errors: &mut FieldErrors) 
 }
 
 /// Checks what a policy notes in the audit log.
-fn check_annotations(spec: &Object, policy: &str, path: &Path, errors: &mut FieldErrors) {
+fn check_annotations(
+    spec: &Object,
+    policy: &str,
+    environment: &Environment,
+    path: &Path,
+    errors: &mut FieldErrors,
+) {
     const MOST: usize = 20;
     const LONGEST: usize = 5 * 1024;
     let notes = objects(spec, &["auditAnnotations"]);
@@ -152,10 +208,17 @@ fn check_annotations(spec: &Object, policy: &str, path: &Path, errors: &mut Fiel
             complain(&names::qualified(&whole), &at, &whole, errors);
         }
         let detail = "valueExpression is not specified";
-        need_expression(note, "valueExpression", detail, &path, errors);
-        if text(note, "valueExpression").trim().len() > LONGEST {
-            let detail = format!("must not exceed {LONGEST} bytes in length");
-            errors.required(&path.child("valueExpression"), detail);
+        let value_at = path.child("valueExpression");
+        match required_text(note, "valueExpression", detail, &path, errors).map(str::trim) {
+            Some(text) if text.len() > LONGEST => {
+                errors.required(&value_at, format!("must not exceed {LONGEST} bytes in length"))
+            }
+            Some(text) => check_compiled(
+                &environment.compile(text, Purpose::AuditAnnotation),
+                &value_at,
+                errors,
+            ),
+            None => {}
         }
         if !seen.insert(key) {
             errors.duplicate(&at, key);
@@ -172,7 +235,7 @@ pub(super) fn validate_status(new: &Object, _old: &Object, errors: &mut FieldErr
         if object::text(warning, &["warning"]).is_empty() {
             errors.required(&path.child("warning"), "");
         }
-        need_expression(warning, "fieldRef", "", &path, errors);
+        required_text(warning, "fieldRef", "", &path, errors);
     }
     conditions::check(new, &["status", "conditions"], &path.child("conditions"), errors);
 }
@@ -187,24 +250,29 @@ pub(super) fn validate_mutating(policy: &Object, errors: &mut FieldErrors) {
         check_mutable(resources, &path.child("matchConstraints"), errors);
     }
     check_conditions(spec, &path, errors);
-    check_variables(spec, &path, errors);
+    let environment = check_variables(spec, &path, errors);
     let at = path.child("mutations");
     if object::list(spec, &["mutations"]).is_empty() {
         errors.required(&at, "mutations must contain at least one item");
     }
     for (index, mutation) in objects(spec, &["mutations"]).enumerate() {
-        check_mutation(mutation, &at.index(index), errors);
+        check_mutation(mutation, &environment, &at.index(index), errors);
     }
     choose(spec, "reinvocationPolicy", &["IfNeeded", "Never"], &path, errors);
 }
 
-fn check_mutation(mutation: &Object, path: &Path, errors: &mut FieldErrors) {
+fn check_mutation(
+    mutation: &Object,
+    environment: &Environment,
+    path: &Path,
+    errors: &mut FieldErrors,
+) {
     let kinds = ["ApplyConfiguration", "JSONPatch"];
     choose(mutation, "patchType", &kinds, path, errors);
     let patch = object::text(mutation, &["patchType"]);
-    let (own, other) = match patch {
-        "ApplyConfiguration" => ("applyConfiguration", "jsonPatch"),
-        "JSONPatch" => ("jsonPatch", "applyConfiguration"),
+    let (own, other, purpose) = match patch {
+        "ApplyConfiguration" => ("applyConfiguration", "jsonPatch", Purpose::ApplyConfiguration),
+        "JSONPatch" => ("jsonPatch", "applyConfiguration", Purpose::JsonPatch),
         _ => return,
     };
     match object::map(mutation, &[own]) {
@@ -212,7 +280,12 @@ fn check_mutation(mutation: &Object, path: &Path, errors: &mut FieldErrors) {
             let detail = format!("must be specified when patchType is {patch}");
             errors.required(&path.child(own), detail);
         }
-        Some(change) => need_expression(change, "expression", "", &path.child(own), errors),
+        Some(change) => {
+            if let Some(text) = required_text(change, "expression", "", &path.child(own), errors) {
+                let program = environment.compile(text.trim(), purpose);
+                check_compiled(&program, &path.child(own).child("expression"), errors);
+            }
+        }
     }
     if object::map(mutation, &[other]).is_some() {
         let detail = format!("must not be specified when patchType is {patch}");

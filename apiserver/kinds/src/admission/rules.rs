@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kstore_cel::admission::{Environment, Program, Purpose};
 use kstore_objects::field::{FieldErrors, Path};
 use kstore_objects::object::{self, Object, objects};
 use serde_json::Value;
@@ -157,6 +158,7 @@ fn check_resources(resources: &[Value], path: &Path, errors: &mut FieldErrors) {
 /// Checks the expressions that say whether a request is meant at all.
 pub(super) fn check_conditions(object: &Object, path: &Path, errors: &mut FieldErrors) {
     const MOST: usize = 64;
+    let environment = environment_of(object);
     let path = path.child("matchConditions");
     let count = object::list(object, &["matchConditions"]).len();
     if count > MOST {
@@ -165,8 +167,10 @@ pub(super) fn check_conditions(object: &Object, path: &Path, errors: &mut FieldE
     let mut seen = BTreeSet::new();
     for (index, condition) in objects(object, &["matchConditions"]).enumerate() {
         let path = path.index(index);
-        if object::text(condition, &["expression"]).trim().is_empty() {
-            errors.required(&path.child("expression"), "");
+        let at = path.child("expression");
+        match object::text(condition, &["expression"]).trim() {
+            "" => errors.required(&at, ""),
+            text => check_compiled(&environment.compile(text, Purpose::Condition), &at, errors),
         }
         let (name, at) = (object::text(condition, &["name"]), path.child("name"));
         if name.is_empty() {
@@ -177,5 +181,21 @@ pub(super) fn check_conditions(object: &Object, path: &Path, errors: &mut FieldE
         if !seen.insert(name) {
             errors.duplicate(&at, name);
         }
+    }
+}
+
+/// The CEL environment of a webhook or of a policy's spec, without variables.
+pub(super) fn environment_of(spec: &Object) -> Environment {
+    let mut environment = Environment::default();
+    if object::map(spec, &["paramKind"]).is_some() {
+        environment.declare_params(None);
+    }
+    environment
+}
+
+/// Refuses an expression that did not compile.
+pub(super) fn check_compiled(program: &Program, path: &Path, errors: &mut FieldErrors) {
+    if let Some(error) = program.error() {
+        errors.invalid(path, program.source(), error);
     }
 }
