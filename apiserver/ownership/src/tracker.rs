@@ -239,6 +239,27 @@ impl Tracker<'_> {
         Ok(())
     }
 
+    /// The object with the apply configuration of a mutating admission policy merged into it. No owner is noted and
+    /// nothing is removed.
+    ///
+    /// # Errors
+    ///
+    /// Fails with upstream's text if the patch does not fit the schema, or sets an atomic list, map or struct.
+    pub fn mutated(&self, live: &Object, patch: &Object) -> Result<Object, String> {
+        let type_of = |object, duplicates, which: &str| {
+            let typed = self.versioned(object, duplicates).map(|typed| typed.of);
+            typed.map_err(|why| format!("failed to convert {which} object to typed object: {why}"))
+        };
+        let of = type_of(patch, Duplicates::Refused, "patch")?;
+        let atomics = typed::atomics(self.schema, of, patch);
+        if !atomics.is_empty() {
+            let rule = "may not mutate atomic arrays, maps or structs";
+            return Err(format!("invalid ApplyConfiguration: {rule}: {}", atomics.join(", ")));
+        }
+        type_of(live, Duplicates::Allowed, "original")?;
+        Ok(typed::merge(self.schema, of, live, patch))
+    }
+
     /// The object with a patch applied, which is then brought in its canonical form, defaulted and checked as
     /// one that is sent. Without a live object one is created.
     ///

@@ -31,6 +31,45 @@ struct Operation {
     value: Value,
 }
 
+/// Why a JSON patch was not applied.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum JsonPatchError {
+    /// A `test` found another value.
+    TestFailed,
+    /// An operation does not fit the document; the text says which.
+    Inapplicable(String),
+}
+
+impl Operation {
+    /// Why it failed on a document. The common cases have the texts of upstream's library.
+    fn error(&self, document: &mut Value) -> JsonPatchError {
+        let (op, path) = (self.op.as_str(), self.path.as_deref().unwrap_or_default());
+        let has_parent = split(path).is_ok_and(|(parts, _)| {
+            container(document, &parts).is_ok_and(|parent| parent.is_object() || parent.is_array())
+        });
+        let missing =
+            |what: String| format!("{op} operation does not apply: {what}: missing value");
+        JsonPatchError::Inapplicable(match (op, get(document, path)) {
+            ("test", found) if found.is_ok() || path.is_empty() => {
+                return JsonPatchError::TestFailed;
+            }
+            ("test", _) if !has_parent => missing(format!("is missing path: {path}")),
+            ("add" | "remove", _) if !has_parent => {
+                missing(format!("doc is missing path: \"{path}\""))
+            }
+            ("replace", _) if !has_parent => missing(format!("doc is missing path: {path}")),
+            ("remove", Ok(None)) => format!(
+                "error in remove for path: '{path}': Unable to remove nonexistent key: {}: missing value",
+                split(path).map(|(_, key)| key).unwrap_or_default()
+            ),
+            ("add" | "remove" | "replace" | "move" | "copy" | "test", _) => {
+                format!("error in {op} for path: '{path}'")
+            }
+            _ => format!("Unexpected kind: {op}"),
+        })
+    }
+}
+
 /// A list of operations.
 #[derive(Debug, Clone)]
 pub struct JsonPatch(Vec<Operation>);
@@ -113,10 +152,20 @@ impl JsonPatch {
     ///
     /// Fails with 422 if one does not fit, a test among them.
     pub fn apply(&self, document: Object) -> Result<Value, Box<Status>> {
+        self.try_apply(document).map_err(|_| does_not_fit())
+    }
+
+    /// The same for callers that report the reason.
+    ///
+    /// # Errors
+    ///
+    /// Fails at the first operation that does not fit.
+    pub fn try_apply(&self, document: Object) -> Result<Value, JsonPatchError> {
         let mut document = Value::Object(document);
         let mut done = Done { copied: 0, moved: 0, shifted: 0 };
         for operation in &self.0 {
-            run(operation, &mut document, &mut done).map_err(|Unfit| does_not_fit())?;
+            run(operation, &mut document, &mut done)
+                .map_err(|Unfit| operation.error(&mut document))?;
         }
         Ok(document)
     }

@@ -14,7 +14,7 @@ mod strategic;
 
 use serde_json::Value;
 
-pub use json::JsonPatch;
+pub use json::{JsonPatch, JsonPatchError};
 pub use merge::merge_patch;
 pub use strategic::strategic_merge_patch;
 

@@ -5,6 +5,7 @@
 //!   fields     the paths of all that it sets
 //!   compare    what another value adds, changes, removes
 //!   merge      a patch put over a value
+//!   atomics    what a patch would replace as a whole
 //!   remove     a value without some paths
 //!   reconcile  paths that were noted when the schema was another one
 //! ```
@@ -12,6 +13,7 @@
 //! All but the first are given values that have been validated, so nothing fails there, and the depth of
 //! what they walk is bounded.
 
+mod atomics;
 mod compare;
 mod fields;
 mod items;
@@ -20,6 +22,7 @@ mod reconcile;
 mod remove;
 mod validate;
 
+pub(crate) use atomics::atomics;
 pub(crate) use compare::compare;
 pub(crate) use fields::fields;
 pub(crate) use merge::merge;
