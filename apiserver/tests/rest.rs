@@ -6,6 +6,8 @@
 mod aggregation;
 #[path = "support/memory.rs"]
 mod memory;
+#[path = "support/policies.rs"]
+mod policies;
 #[path = "support/rest_cases.rs"]
 mod rest_cases;
 

@@ -416,7 +416,10 @@ impl<'a> Runner<'a, '_> {
                 .collect(),
             Value::Map(map) => map.keys(),
             other => {
-                let text = format!("got '{}', expected iterable type", other.type_name());
+                // Upstream names the Go type: `types.Int`, `types.Null`.
+                let (first, rest) = other.type_name().trim_end_matches("_type").split_at(1);
+                let first = first.to_uppercase();
+                let text = format!("got 'types.{first}{rest}', expected iterable type");
                 return Err(Failure::new(text));
             }
         };

@@ -604,6 +604,19 @@ fn what_is_probably_not_meant_is_warned_of() {
 }
 
 #[test]
+fn a_stored_expression_that_does_not_compile_may_stay_but_not_be_written() {
+    let kind = kind_at("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies");
+    let policy = |text: &str| {
+        json!({"spec": {"validations": [{"expression": text}]}}).as_object().unwrap().clone()
+    };
+    let mut errors = FieldErrors::default();
+    kind.validate_update(&policy("future()"), &policy("future()"), &mut errors);
+    assert!(errors.0.is_empty());
+    kind.validate_update(&policy("future()"), &policy("true"), &mut errors);
+    assert!(errors.joined().contains("compilation failed"));
+}
+
+#[test]
 fn times_begin_now_where_the_rules_left_them_open() {
     let slices = kind_at("resource.k8s.io", "v1", "resourceslices");
     let mut slice = json!({"spec": {"devices": [

@@ -174,7 +174,7 @@ pub struct Admitted {
 
 /// The plugins that an operator may leave out, by upstream's names; the others guard what the API
 /// itself relies on.
-pub const OPTIONAL: [&str; 19] = [
+pub const OPTIONAL: [&str; 21] = [
     "CertificateApproval",
     "CertificateSigning",
     "CertificateSubjectRestriction",
@@ -182,6 +182,7 @@ pub const OPTIONAL: [&str; 19] = [
     "DefaultStorageClass",
     "DefaultTolerationSeconds",
     "LimitRanger",
+    "MutatingAdmissionPolicy",
     "MutatingAdmissionWebhook",
     "NamespaceLifecycle",
     "NodeRestriction",
@@ -193,6 +194,7 @@ pub const OPTIONAL: [&str; 19] = [
     "RuntimeClass",
     "ServiceAccount",
     "TaintNodesByCondition",
+    "ValidatingAdmissionPolicy",
     "ValidatingAdmissionWebhook",
 ];
 

@@ -18,7 +18,7 @@ use kstore_kinds::{Catalogue, Kind};
 use kstore_objects::object::{self, Object};
 use kstore_objects::schema;
 use kstore_objects::schema::conversion::Kinded;
-use kstore_ownership::{Inconvertible, Paths, Reset, Schema, Tracker, Type, Versions};
+use kstore_ownership::{Inconvertible, OneVersion, Paths, Reset, Schema, Tracker, Type, Versions};
 
 pub(crate) use conversions::Conversions;
 use custom::Custom;
@@ -94,6 +94,28 @@ impl Tracked {
             empty: &self.empty,
         }
     }
+}
+
+/// [`Tracker::mutated`] for a built-in kind that is no resource of its own: a `Scale` or a `Binding`, say.
+pub(crate) fn mutated_built_in(
+    kind: Kinded<'_>,
+    live: &Object,
+    patch: &Object,
+) -> Result<Object, String> {
+    let id = schema::types().kind(kind.group, kind.version, kind.kind);
+    let api_version = &kind.api_version();
+    let versions = &OneVersion { api_version, of: id.map_or(Type::DEDUCED, type_of) };
+    let (resets, empty) = (&BTreeMap::new(), &Object::new());
+    let tracker = Tracker {
+        schema: &Table,
+        versions,
+        api_version,
+        kind: kind.kind,
+        subresource: "",
+        resets,
+        empty,
+    };
+    tracker.mutated(live, patch)
 }
 
 /// An object in which nobody has set anything.

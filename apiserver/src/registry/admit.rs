@@ -15,7 +15,8 @@ use crate::admission::{self, Operation, Request};
 use crate::auth::escalation::{self, PolicyWrite};
 use crate::auth::lookup::{Answer, AnswerFuture};
 use crate::auth::rbac::PolicyKind;
-use crate::auth::{Attributes, Decision};
+use crate::auth::{Attributes, Decision, User};
+use crate::managers::Tracked;
 use crate::registry::stored;
 use crate::storage::Guarded;
 
@@ -129,6 +130,14 @@ impl Cluster for Registry {
         object: &'a Object,
     ) -> AnswerFuture<'a, Object> {
         Box::pin(self.convert(from, to, object))
+    }
+
+    fn authorise(&self, user: &User, asked: &Attributes) -> Decision {
+        self.access.authorise(user, asked)
+    }
+
+    fn tracked(&self, kind: &Arc<Kind>) -> Arc<Tracked> {
+        self.trackers.of(&self.catalogue(), kind, "")
     }
 
     fn unique_id(&self) -> String {

@@ -30,7 +30,7 @@ for try in $(seq 300); do
 done
 [ "$try" -lt 300 ] || echo "no node is ready" >&2
 
-all=(server create get lists watch apply patch errors access security workloads services delete nodes storage custom rules)
+all=(server create get lists watch apply patch errors access security workloads services delete nodes storage custom rules policies)
 # shellcheck disable=SC2206 # GROUPS_ONLY is a list of words
 groups=(${GROUPS_ONLY:-${all[@]}})
 for group in "${groups[@]}"; do

@@ -120,7 +120,7 @@ pub(crate) fn length(of: &Value<'_>) -> Option<usize> {
 fn size<'a>(of: &Value<'a>) -> Found<'a> {
     match of {
         Value::Ip(_) | Value::Cidr(_) => no_overload(),
-        of => length(of).map(count).ok_or_else(Failure::no_overload),
+        of => length(of).map(count).ok_or_else(|| Failure::new("no such overload: size")),
     }
 }
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use kstore_kinds::Kind;
 use kstore_objects::object::{Object, objects};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
+use super::policies::{Binding, Policy, PolicySet};
 use super::webhooks::Webhook;
 
 /// The API group of the objects that configure admission.
@@ -16,9 +17,20 @@ pub(crate) const GROUP: &str = "admissionregistration.k8s.io";
 
 const MUTATING_WEBHOOKS: &str = "mutatingwebhookconfigurations";
 const VALIDATING_WEBHOOKS: &str = "validatingwebhookconfigurations";
+pub(super) const MUTATING_POLICIES: &str = "mutatingadmissionpolicies";
+pub(super) const MUTATING_BINDINGS: &str = "mutatingadmissionpolicybindings";
+pub(super) const VALIDATING_POLICIES: &str = "validatingadmissionpolicies";
+pub(super) const VALIDATING_BINDINGS: &str = "validatingadmissionpolicybindings";
 
 /// The resources that are followed.
-pub(crate) const RESOURCES: [&str; 2] = [MUTATING_WEBHOOKS, VALIDATING_WEBHOOKS];
+pub(crate) const RESOURCES: [&str; 6] = [
+    MUTATING_WEBHOOKS,
+    VALIDATING_WEBHOOKS,
+    MUTATING_POLICIES,
+    MUTATING_BINDINGS,
+    VALIDATING_POLICIES,
+    VALIDATING_BINDINGS,
+];
 
 /// How long a write waits for the configuration to be read at the start; then it is refused (upstream's number).
 const START: Duration = Duration::from_secs(10);
@@ -27,18 +39,23 @@ const START: Duration = Duration::from_secs(10);
 const IN_FORCE: Duration = Duration::from_secs(1);
 
 /// Parsed objects by name, which is the order in which they are applied.
-type Named<T> = BTreeMap<String, Arc<T>>;
+pub(super) type Named<T> = BTreeMap<String, Arc<T>>;
 
 /// The configuration at one moment.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Snapshot {
     mutating_webhooks: Named<[Webhook]>,
     validating_webhooks: Named<[Webhook]>,
+    pub(super) mutating: PolicySet,
+    pub(super) validating: PolicySet,
 }
 
 impl Snapshot {
     pub(super) fn is_empty(&self) -> bool {
-        self.mutating_webhooks.is_empty() && self.validating_webhooks.is_empty()
+        self.mutating_webhooks.is_empty()
+            && self.validating_webhooks.is_empty()
+            && self.mutating.bindings.is_empty()
+            && self.validating.bindings.is_empty()
     }
 
     pub(super) fn mutating_webhooks(&self) -> Vec<&Webhook> {
@@ -60,15 +77,28 @@ struct State {
 
 /// The configuration as it changes.
 #[derive(Debug, Default)]
-pub(crate) struct Configuration(watch::Sender<State>);
+pub(crate) struct Configuration {
+    state: watch::Sender<State>,
+    /// Notified when a validating policy has changed.
+    pub(super) type_check_due: Notify,
+}
 
 impl Configuration {
     /// Takes over an object of one of the [`RESOURCES`]; `None` if it was deleted.
     pub(crate) fn take(&self, resource: &str, name: &str, object: Option<&Object>) {
         let webhooks = || object.map(|it| objects(it, &["webhooks"]).map(Webhook::read).collect());
+        let policy = || object.map(Policy::read).map(Arc::new);
+        let binding = || object.map(Binding::read).map(Arc::new);
         match resource {
             MUTATING_WEBHOOKS => self.put(|all| &mut all.mutating_webhooks, name, webhooks()),
             VALIDATING_WEBHOOKS => self.put(|all| &mut all.validating_webhooks, name, webhooks()),
+            MUTATING_BINDINGS => self.put(|all| &mut all.mutating.bindings, name, binding()),
+            VALIDATING_BINDINGS => self.put(|all| &mut all.validating.bindings, name, binding()),
+            MUTATING_POLICIES => self.put(|all| &mut all.mutating.policies, name, policy()),
+            VALIDATING_POLICIES => {
+                self.put(|all| &mut all.validating.policies, name, policy());
+                self.type_check_due.notify_one();
+            }
             _ => {}
         }
     }
@@ -79,7 +109,7 @@ impl Configuration {
         name: &str,
         new: Option<Arc<T>>,
     ) {
-        self.0.send_modify(|state| {
+        self.state.send_modify(|state| {
             let named = of(Arc::make_mut(&mut state.snapshot));
             match new {
                 Some(new) => named.insert(name.to_owned(), new),
@@ -91,26 +121,26 @@ impl Configuration {
     /// Notes that all changes of a kind up to a revision have been taken over.
     pub(crate) fn followed(&self, kind: &Kind, revision: u64) {
         if let Some(at) = position(kind) {
-            self.0.send_modify(|state| state.followed[at] = revision);
+            self.state.send_modify(|state| state.followed[at] = revision);
         }
     }
 
     /// Notes that all resources have been read once.
     pub(crate) fn mark_read(&self) {
-        self.0.send_modify(|state| state.is_read = true);
+        self.state.send_modify(|state| state.is_read = true);
     }
 
     /// Waits until a write is in force on this server, if it changed the configuration: a test that registers a
     /// webhook and creates an object right away has that object admitted by it.
     pub(crate) async fn in_force(&self, kind: &Kind, revision: u64) {
         let Some(at) = position(kind) else { return };
-        let mut changes = self.0.subscribe();
+        let mut changes = self.state.subscribe();
         drop(timeout(IN_FORCE, changes.wait_for(|state| state.followed[at] >= revision)).await);
     }
 
     /// Whether a write to a resource may have to wait for a webhook.
     pub(crate) fn may_call_webhook(&self, kind: &Kind) -> bool {
-        let snapshot = Arc::clone(&self.0.borrow().snapshot);
+        let snapshot = Arc::clone(&self.state.borrow().snapshot);
         let mut all =
             snapshot.mutating_webhooks().into_iter().chain(snapshot.validating_webhooks());
         kind.group != GROUP && all.any(|webhook| webhook.criteria.name(&kind.resource))
@@ -118,11 +148,11 @@ impl Configuration {
 
     /// The configuration now; `None` if it has not been read in time.
     pub(super) async fn snapshot(&self) -> Option<Arc<Snapshot>> {
-        if !self.0.borrow().is_read {
-            let mut changes = self.0.subscribe();
+        if !self.state.borrow().is_read {
+            let mut changes = self.state.subscribe();
             timeout(START, changes.wait_for(|state| state.is_read)).await.ok()?.ok()?;
         }
-        Some(Arc::clone(&self.0.borrow().snapshot))
+        Some(Arc::clone(&self.state.borrow().snapshot))
     }
 }
 

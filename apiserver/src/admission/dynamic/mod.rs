@@ -8,8 +8,10 @@
 //! Invariant: the objects that configure admission pass neither webhooks nor policies, so a broken one can be removed.
 //! Invariant: nothing is admitted before the configuration has been read.
 
+mod conditions;
 mod configuration;
 mod matching;
+mod policies;
 mod reinvocation;
 mod view;
 mod webhooks;
@@ -22,9 +24,12 @@ use kstore_ownership::check_managed_fields;
 
 use super::{Request, mutate_without, validate_built_in};
 use crate::auth::lookup::{Answer, AnswerFuture, Lookup};
+use crate::auth::{Attributes, Decision, User};
+use crate::managers::Tracked;
 
 use configuration::Snapshot;
 pub(crate) use configuration::{Configuration, GROUP, RESOURCES};
+pub(crate) use policies::status as policy_status;
 use reinvocation::Reinvocation;
 
 /// What dynamic admission needs of the registry.
@@ -39,6 +44,12 @@ pub(crate) trait Cluster: Lookup {
         to: &'a Kind,
         object: &'a Object,
     ) -> AnswerFuture<'a, Object>;
+
+    /// Whether a user may do something.
+    fn authorise(&self, user: &User, asked: &Attributes) -> Decision;
+
+    /// How the fields of a kind merge.
+    fn tracked(&self, kind: &Arc<Kind>) -> Arc<Tracked>;
 
     /// A new unique id.
     fn unique_id(&self) -> String;
@@ -94,6 +105,7 @@ pub(crate) async fn mutate(request: &mut Request<'_>, context: Context<'_>) -> A
 /// What the first round of mutation leaves to the second.
 #[derive(Default)]
 struct Rounds {
+    policies: Reinvocation<policies::InvocationKey>,
     webhooks: Reinvocation<usize>,
 }
 
@@ -104,6 +116,9 @@ impl Rounds {
         context: Context<'_>,
         snapshot: &Snapshot,
     ) -> Answer<()> {
+        if context.has("MutatingAdmissionPolicy") {
+            policies::mutate(request, context, &snapshot.mutating, &mut self.policies).await?;
+        }
         if context.has("MutatingAdmissionWebhook") {
             webhooks::mutate(request, context, snapshot, &mut self.webhooks).await?;
         }
@@ -111,7 +126,7 @@ impl Rounds {
     }
 
     fn has_changed(&self) -> bool {
-        self.webhooks.has_changed()
+        self.policies.has_changed() || self.webhooks.has_changed()
     }
 }
 
@@ -130,9 +145,13 @@ fn keep_managers(new: &mut Object, before: &Object, context: Context<'_>) {
 
 /// The validating phase, but for quotas, which are charged with each attempt to write.
 pub(crate) async fn validate(request: &Request<'_>, context: Context<'_>) -> Answer<()> {
+    policies::check_param_access(request, context).await?;
     let warnings = validate_built_in(request, context.cluster, context.left_out).await?;
     warnings.into_iter().for_each(context.warn);
     let Some(snapshot) = context.snapshot(request).await? else { return Ok(()) };
+    if context.has("ValidatingAdmissionPolicy") {
+        Box::pin(policies::validate(request, context, &snapshot.validating)).await?;
+    }
     if context.has("ValidatingAdmissionWebhook") {
         Box::pin(webhooks::validate(request, context, &snapshot)).await?;
     }

@@ -49,7 +49,7 @@ impl<'a> View<'a> {
     }
 
     /// The kind of the objects, if it is not the resource's own: a `Scale` or an `Eviction`, say.
-    fn kind_of_part(&self) -> Option<Kinded<'static>> {
+    pub(super) fn kind_of_part(&self) -> Option<Kinded<'static>> {
         match self.kind.subresource(self.request.subresource)?.of {
             Of::Own => None,
             Of::Other(kind) => Some(kind),

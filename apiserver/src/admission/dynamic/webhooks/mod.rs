@@ -10,6 +10,7 @@ use kstore_objects::patch::JsonPatch;
 use kstore_objects::status::Status;
 use serde_json::Value;
 
+use super::conditions::Conditions;
 use super::matching::Criteria;
 use super::view::View;
 use super::{Context, Reinvocation, Snapshot};
@@ -27,6 +28,7 @@ const AT_ONCE: usize = 32;
 pub(super) struct Webhook {
     name: String,
     pub(super) criteria: Criteria,
+    conditions: Conditions,
     endpoint: Result<Endpoint, String>,
     version: Option<ReviewVersion>,
     timeout: Duration,
@@ -42,6 +44,7 @@ impl Webhook {
         Self {
             name: text("name").to_owned(),
             criteria: Criteria::of_webhook(webhook),
+            conditions: Conditions::read(webhook),
             endpoint: Endpoint::of(object::map(webhook, &["clientConfig"])),
             version: ReviewVersion::first_of(object::list(webhook, &["admissionReviewVersions"])),
             timeout: Duration::from_secs(seconds.clamp(1, 30).unsigned_abs()),
@@ -58,7 +61,14 @@ impl Webhook {
         context: Context<'a>,
     ) -> Answer<Option<View<'a>>> {
         let Some(kind) = self.criteria.matched(request, context).await? else { return Ok(None) };
-        View::of(request, context, kind).await.map(Some)
+        let view = View::of(request, context, kind).await?;
+        match self.conditions.hold(&view, None).await {
+            Ok(holds) => Ok(holds.then_some(view)),
+            Err(_) if self.ignores_failure => Ok(None),
+            Err(why) => {
+                Err(Box::new(Status::forbidden(context.kind.named(), request.object_name(), &why)))
+            }
+        }
     }
 
     /// Calls the webhook and applies its failure policy. The answer is its patch, if it has one.
