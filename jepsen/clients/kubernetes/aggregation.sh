@@ -4,7 +4,7 @@
 #   aggregation.sh KSTORE KUBECTL [KUBE-APISERVER]
 #
 # With KUBE-APISERVER the same checks run against that program, with front-proxy certificates given by flags.
-# SAMPLE_APISERVER names a built sample-apiserver; else Go builds one into .cache/bin. Needs jq, openssl and an address
+# SAMPLE_APISERVER names a built sample-apiserver; else Go builds one into .cache/bin. Needs curl, jq, openssl and an address
 # besides loopback. The files are kept if a check fails.
 set -euo pipefail
 
@@ -57,10 +57,11 @@ if [ -n "$other" ]; then
   "$here/server.sh" stop "$dir"
   pki="$dir/data/pki"
   certificate proxy
+  openssl pkey -in "$pki/sa.key" -pubout -out "$pki/sa.pub"
   "$other" --etcd-servers "$store" --cert-dir "$pki" --client-ca-file "$pki/ca.crt" --authorization-mode Node,RBAC \
     --secure-port "$(sed 's/.*://' "$dir/url")" --bind-address 127.0.0.1 --advertise-address "$address" \
     --service-account-issuer https://kubernetes.default.svc --service-cluster-ip-range 10.96.0.0/16 \
-    --service-account-key-file "$pki/sa.key" --service-account-signing-key-file "$pki/sa.key" --enable-aggregator-routing \
+    --service-account-key-file "$pki/sa.pub" --service-account-signing-key-file "$pki/sa.key" --enable-aggregator-routing \
     --proxy-client-cert-file "$dir/proxy.crt" --proxy-client-key-file "$dir/proxy.key" \
     --requestheader-client-ca-file "$dir/proxy.crt" --requestheader-username-headers X-Remote-User \
     --requestheader-group-headers X-Remote-Group --requestheader-extra-headers-prefix X-Remote-Extra- >"$dir/other.log" 2>&1 &
@@ -71,6 +72,12 @@ fi
 group=wardle.example.com
 name="v1alpha1.$group" path="/apis/$group/v1alpha1" secure="$(port)"
 condition() { j "/apis/apiregistration.k8s.io/v1/apiservices/$name" '.status.conditions[0] | [.reason, .message]' | tr -d '\\"'; }
+k create serviceaccount api >/dev/null
+token="$(k create token api)"
+discovered() {
+  curl -sk "$(cat "$dir/url")/apis" -H "Authorization: Bearer $token" \
+    -H 'Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList' | jq -c '.items[-1].versions'
+}
 flunder() { # flunder NAME [FLAG...]
   k apply -n fish -f - "${@:2}" <<<"{\"apiVersion\": \"$group/v1alpha1\", \"kind\": \"Flunder\", \"metadata\": {\"name\": \"$1\"}}"
 }
@@ -94,7 +101,7 @@ END
 soon "no service" '^\[ServiceNotFound,service/api in default is not present\]$' condition
 says "its row" "^$name +default/api +False \(ServiceNotFound\) " k get apiservices
 says "503" 'ServiceUnavailable.*currently unable to handle the request' k get --raw "$path"
-soon "stale discovery" "stale GroupVersion discovery: $group/v1alpha1" k api-resources
+soon "stale discovery" '^\[\{"version":"v1alpha1","freshness":"Stale"\}\]$' discovered
 k apply -f - <<<'{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "api"}, "spec": {"ports": [{"port": 80}]}}' >/dev/null
 soon "no port" '^\[ServicePortError,service/api in default is not listening on port 443\]$' condition
 k patch service api --type merge -p '{"spec": {"ports": [{"port": 443}]}}' >/dev/null
@@ -112,12 +119,11 @@ soon "nobody listens" "^\[FailedDiscoveryCheck,failing or missing response from 
 
 # For delegation it has the two roles that upstream's documents name, and no more.
 {
-  k create serviceaccount api
   k create clusterrolebinding api --clusterrole system:auth-delegator --serviceaccount default:api
   k create rolebinding api -n kube-system --role extension-apiserver-authentication-reader --serviceaccount default:api
   k create namespace fish
 } >/dev/null
-k config view --raw -o json | jq --arg token "$(k create token api)" '.users[0].user = {$token}' >"$dir/delegate"
+k config view --raw -o json | jq --arg token "$token" '.users[0].user = {$token}' >"$dir/delegate"
 start_sample
 soon "available" '^\[Passed,all checks passed\]$' condition
 soon "aggregated discovery" "^flunders +$group/v1alpha1 +true +Flunder" k api-resources
