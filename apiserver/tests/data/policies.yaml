@@ -232,6 +232,19 @@ cases:
   compile-mutations: {apply: "Object.spec{}", patch: "[JSONPatch{op: 1}]"}
   compile-empty-patch: {patch: "[]"}
 
+  types-right: {show: typeChecking, check: ["object.spec.replicas > 1 && object.metadata.namespace in object.metadata.labels"]}
+  types-wrong:
+    show: typeChecking
+    rule: {resources: [deployments, daemonsets, deployments/scale]}
+    policy:
+      paramKind: {apiVersion: v1, kind: ConfigMap}
+      variables: [{name: name, expression: object.metadata.name}]
+      validations:
+      - {expression: "object.spec.replicas > '1'", messageExpression: "'a' + params.immutable"}
+      - {expression: "variables.name > 1"}
+  types-custom: {show: typeChecking, target: widget, check: ["object.spec.size > '1'", "object.spec.none < 1", "has(object.metadata.labels)"]}
+  types-wildcard: {show: typeChecking, rule: {apiVersions: ["*"]}, check: ["object.none == 1"]}
+
   apply: {apply: *more, show: /spec/replicas}
   apply-reinvoked: {apply: *more, policy: {reinvocationPolicy: IfNeeded}, show: /spec/replicas}
   apply-update: {apply: *more, method: PATCH, body: {spec: {replicas: 5}}, show: /spec/replicas}
