@@ -373,6 +373,11 @@ fn schemas_and_levels_of_requests_answer_as_upstream() {
 }
 
 #[test]
+fn api_services_answer_as_upstream() {
+    run(include_str!("cases/api-services.jsonl"));
+}
+
+#[test]
 fn runtime_classes_answer_as_upstream() {
     run_in(Order::Any, include_str!("cases/runtime-classes.jsonl"));
 }
@@ -411,6 +416,7 @@ const ALL: &[&str] = &[
     include_str!("cases/jobs.jsonl"),
     include_str!("cases/network.jsonl"),
     include_str!("cases/runtime-classes.jsonl"),
+    include_str!("cases/api-services.jsonl"),
     include_str!("cases/autoscaling.jsonl"),
     include_str!("cases/flow-control.jsonl"),
 ];
