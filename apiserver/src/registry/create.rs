@@ -18,10 +18,6 @@ const NAMES: usize = 8;
 impl Registry {
     /// Creates an object; the answer is it.
     pub(crate) async fn create(&self, call: &Call<'_>, object: Object) -> Answer<Object> {
-        if !object::text(&object, &["metadata", "resourceVersion"]).is_empty() {
-            let why = "resourceVersion should not be set on objects to be created";
-            return Err(Box::new(Status::new(500, "", why)));
-        }
         let mut object = object;
         metadata::wipe(&mut object);
         let _turn = self.turn_for(call.kind, object::least_bytes(&object)).await;
@@ -83,6 +79,7 @@ impl Registry {
                 let got = self.storage.get(key, Freshness::Latest).await.map_err(failure)?;
                 return Ok(got.stored.is_none().then_some(new));
             }
+            refuse_revision(&new)?;
             let lease = self.lease_of(kind, &new).await?;
             let own = Guarded { key: key.clone(), expected: 0, value: Some(value.clone()), lease };
             let writes = [own].into_iter().chain(reserved.drain(..)).chain(quotas).collect();
@@ -127,6 +124,16 @@ impl Registry {
         self.admit(call, Step::CheckNamespace, Some(new), None).await?;
         Ok(namespace)
     }
+}
+
+/// Upstream's storage refuses a new object that names a revision: so after validation, and not in a dry run.
+fn refuse_revision(new: &Object) -> Answer<()> {
+    let revision = object::text(new, &["metadata", "resourceVersion"]);
+    if revision.parse::<u64>().is_ok_and(|revision| revision != 0) {
+        let why = "resourceVersion should not be set on objects to be created";
+        return Err(Box::new(Status::new(500, "", why)));
+    }
+    Ok(())
 }
 
 /// Who asks, as objects say it.

@@ -49,12 +49,11 @@ pub(crate) fn timestamp(seconds: i64) -> String {
 }
 
 /// What of `metadata` is the server's to say.
-const OWN: [&str; 7] = [
+const OWN: [&str; 6] = [
     "creationTimestamp",
     "deletionGracePeriodSeconds",
     "deletionTimestamp",
     "generation",
-    "resourceVersion",
     "selfLink",
     "uid",
 ];

@@ -124,8 +124,8 @@ impl Walk<'_> {
         let Self { kind, target, .. } = self;
         let name = format!("{} {}{way}: {what}", kind.api_version(), kind.kind);
         let mut case = Case::new(&name, Method::POST, &format!("{target}?dryRun=All"), expected);
-        if way == ".metadata.resourceVersion" || kind.kind == "Binding" {
-            // What upstream says of a new object with a revision, and of a binding to nothing, is a 500.
+        if kind.kind == "Binding" {
+            // What upstream says of a binding to nothing is a 500.
             case.expected.push("500".to_owned());
         }
         self.cases.push(case.sends(JSON, object.to_string()));

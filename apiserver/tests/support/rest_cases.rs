@@ -30,6 +30,7 @@ macro_rules! for_each_case {
     ($do:ident) => {
         $do!(
             an_object_is_created_read_changed_and_deleted,
+            a_new_object_may_name_a_revision_in_a_dry_run_only,
             a_write_that_changes_nothing_makes_no_revision,
             a_list_in_pages_shows_one_state_whatever_is_written_in_between,
             a_page_that_was_compacted_away_is_expired_and_says_how_to_go_on,
@@ -189,6 +190,14 @@ pub async fn an_object_is_created_read_changed_and_deleted(api: &Api) {
     let (code, missing) = api.ask(Method::GET, &path, Value::Null).await;
     assert_eq!(code, 404);
     assert_eq!(missing["message"], "configmaps \"a\" not found");
+}
+
+pub async fn a_new_object_may_name_a_revision_in_a_dry_run_only(api: &Api) {
+    let maps = api.path("configmaps");
+    let named = |name: &str| json!({"metadata": {"name": name, "resourceVersion": "7"}});
+    assert_eq!(api.ask(Method::POST, &format!("{maps}?dryRun=All"), named("a")).await.0, 201);
+    assert_eq!(api.ask(Method::POST, &maps, named("not a name")).await.0, 422);
+    assert_eq!(api.ask(Method::POST, &maps, named("a")).await.0, 500);
 }
 
 pub async fn a_write_that_changes_nothing_makes_no_revision(api: &Api) {
