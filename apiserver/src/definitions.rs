@@ -10,6 +10,7 @@
 
 mod accept;
 mod end;
+mod summary;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, PoisonError};
@@ -19,7 +20,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use kstore_kinds::custom::{self, Definition};
-use kstore_kinds::{CLEANUP, Catalogue, Kind};
+use kstore_kinds::{Catalogue, Kind};
 use kstore_objects::object::{self, Object};
 use kstore_objects::status::Status;
 use tokio::sync::oneshot;
@@ -33,6 +34,8 @@ use crate::registry::{Call, DryRun, Noted, Part, failure};
 use crate::server::Server;
 use crate::storage::{Freshness, ListQuery, StorageError, WatchItem};
 
+use summary::Summary;
+
 const GROUP: &str = "apiextensions.k8s.io";
 const RESOURCE: &str = "customresourcedefinitions";
 
@@ -42,10 +45,12 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// How long a request waits for a kind that another member serves already.
 const PATIENCE: Duration = Duration::from_secs(2);
 
+/// How many bytes of definitions are read at a time.
+const PAGE_BYTES: usize = 1 << 20;
+
 /// A definition as it was seen last.
 struct Known {
-    /// Without schemas, which may be large.
-    object: Object,
+    summary: Summary,
     definition: Option<Arc<Definition>>,
     kinds: Vec<Arc<Kind>>,
 }
@@ -80,31 +85,49 @@ pub(crate) async fn run(server: Arc<Server>, read: oneshot::Sender<()>) {
     }
 }
 
+/// Reads all definitions anew, page by page; returns the revision of their state.
+async fn read_all(
+    server: &Arc<Server>,
+    all: &mut All,
+    work: &mut Work,
+) -> Result<u64, StorageError> {
+    let (start, end) = (Bytes::from_static(DEFINITIONS.as_bytes()), stored::behind(DEFINITIONS));
+    let mut query = ListQuery { start, end, bytes: PAGE_BYTES, ..ListQuery::default() };
+    let (mut read, mut order) = (All::new(), BTreeSet::new());
+    let revision = loop {
+        let page = server.registry.storage.list(query.clone()).await?;
+        for stored in &page.items {
+            let name = name_of(&stored.key);
+            let old = all.get(&name).and_then(|known| known.definition.clone());
+            take(&mut read, (&name, old), Some(&stored.value), stored.mod_revision);
+            order.insert((stored.mod_revision, name));
+        }
+        let Some(last) = page.items.last().filter(|_| page.more) else { break page.revision };
+        query.start = [&last.key[..], &[0]].concat().into();
+        query.freshness = Freshness::Exactly(page.revision);
+    };
+    *all = read;
+    // Names are accepted in the order in which definitions were last changed.
+    for (_, name) in order {
+        work.add(server, all, &name);
+    }
+    Ok(revision)
+}
+
 async fn follow(
     server: &Arc<Server>,
     all: &mut All,
     read: &mut Option<oneshot::Sender<()>>,
 ) -> Result<(), StorageError> {
-    let storage = &server.registry.storage;
-    let (start, end) = (Bytes::from_static(DEFINITIONS.as_bytes()), stored::behind(DEFINITIONS));
-    let query = ListQuery { start: start.clone(), end: end.clone(), ..ListQuery::default() };
-    let mut listed = storage.list(query).await?;
-    // Names are accepted in the order in which definitions were last changed.
-    listed.items.sort_by_key(|stored| stored.mod_revision);
-    let before = std::mem::take(all);
     let mut work = Work::default();
-    for stored in &listed.items {
-        let name = name_of(&stored.key);
-        let old = before.get(&name).and_then(|known| known.definition.clone());
-        take(all, (&name, old), Some(&stored.value), stored.mod_revision);
-        work.add(server, all, &name);
-    }
+    let revision = read_all(server, all, &mut work).await?;
     publish(server, all);
     if let Some(read) = read.take() {
         // Nobody listens any more when the server stops.
         let _unheard = read.send(());
     }
-    let mut changes = storage.watch(start, end, listed.revision + 1).await?;
+    let (start, end) = (Bytes::from_static(DEFINITIONS.as_bytes()), stored::behind(DEFINITIONS));
+    let mut changes = server.registry.storage.watch(start, end, revision + 1).await?;
     let mut settling = None;
     loop {
         // One at a time, so that each sees the names that the one before it got. What changes is served meanwhile.
@@ -118,7 +141,7 @@ async fn follow(
                 for change in changes {
                     let name = name_of(&change.key);
                     let old = all.get(&name).and_then(|known| known.definition.clone());
-                    let group = all.get(&name).map(|known| group_of(&known.object));
+                    let group = all.get(&name).map(|known| known.summary.group.clone());
                     take(all, (&name, old), change.value.as_ref(), change.revision);
                     work.add(server, all, &name);
                     work.revisit(all, &group.unwrap_or_default(), &name);
@@ -147,22 +170,17 @@ async fn ended(settling: &mut Option<Settling>) -> (String, Answer<Option<Object
     }
 }
 
-fn group_of(definition: &Object) -> String {
-    object::text(definition, &["spec", "group"]).to_owned()
-}
-
 impl Work {
     /// Notes what is to be done about a definition that has changed.
     fn add(&mut self, server: &Arc<Server>, all: &All, name: &str) {
         let Some(known) = all.get(name) else { return };
-        if !object::is_deleting(&known.object) {
+        if !known.summary.is_deleting {
             return self.queue(name);
         }
         self.ending.retain(|_, task| !task.is_finished());
         while self.endings.try_join_next().is_some() {}
-        let holds = object::list(&known.object, &["metadata", "finalizers"]);
-        let uid = object::uid(&known.object).to_owned();
-        if holds.iter().any(|finalizer| finalizer == CLEANUP) && !self.ending.contains_key(&uid) {
+        let uid = known.summary.uid.clone();
+        if known.summary.needs_cleanup && !self.ending.contains_key(&uid) {
             let ending = end::run(Arc::clone(server), name.to_owned(), uid.clone());
             self.ending.insert(uid, self.endings.spawn(ending));
         }
@@ -177,15 +195,7 @@ impl Work {
     /// A definition that changed or went may have left names to others of its group.
     fn revisit(&mut self, all: &All, group: &str, but: &str) {
         for (name, known) in all {
-            let conditions = object::objects(&known.object, &["status", "conditions"]);
-            let is_refused = |one: &Object| {
-                object::text(one, &["type"]) == "NamesAccepted"
-                    && object::text(one, &["status"]) == "False"
-            };
-            if name != but
-                && group_of(&known.object) == group
-                && conditions.into_iter().any(is_refused)
-            {
+            if name != but && known.summary.group == group && known.summary.is_refused {
                 self.queue(name);
             }
         }
@@ -196,7 +206,7 @@ impl Work {
         while let Some(name) = self.waiting.pop_front() {
             let Some(known) = all.get(&name) else { continue };
             let others = all.values().filter(|other| !std::ptr::eq(*other, known));
-            let taken = accept::Taken::by(others.map(|other| &other.object), &known.object);
+            let taken = accept::Taken::by(others.map(|other| &other.summary), &known.summary.group);
             let server = Arc::clone(server);
             return Some(Box::pin(async move {
                 let settled = accept::settle(&server, &name, &taken).await;
@@ -209,27 +219,20 @@ impl Work {
     /// Notes which names a definition has now, so that nobody else gets them, or that it must be tried again.
     fn settled(&mut self, all: &mut All, name: String, settled: Answer<Option<Object>>) {
         let Some(known) = all.get_mut(&name) else { return };
-        let names = |of: &Object| object::at(of, &["status", "acceptedNames"]).cloned();
         match settled {
-            Ok(Some(new)) if object::uid(&new) == object::uid(&known.object) => {
-                let has_changed = names(&new) != names(&known.object);
-                let status = new.get("status").cloned().unwrap_or_default();
-                known.object.insert("status".to_owned(), status);
-                let group = group_of(&known.object);
-                if has_changed {
-                    self.revisit(all, &group, &name);
+            Ok(Some(new)) if object::uid(&new) == known.summary.uid => {
+                let new = Summary::of(&new);
+                known.summary.is_refused = new.is_refused;
+                if known.summary.accepted != new.accepted {
+                    known.summary.accepted = new.accepted;
+                    self.revisit(all, &new.group, &name);
                 }
             }
             Ok(_) => {}
             Err(status) => {
                 tracing::warn!(why = %status, name, "the names of a definition are not accepted yet");
                 // It may have happened all the same: until that is known, nobody else gets them.
-                let wanted = object::at(&known.object, &["spec", "names"]).cloned();
-                object::set(
-                    &mut known.object,
-                    &["status", "acceptedNames"],
-                    wanted.unwrap_or_default(),
-                );
+                known.summary.accepted = known.summary.wanted.clone();
                 self.failed.insert(name);
                 self.again = Some(Instant::now() + PAUSE);
             }
@@ -249,17 +252,14 @@ fn take(
     revision: u64,
 ) {
     let object = value.and_then(|value| stored::decode(value, revision).ok());
-    let Some(mut object) = object else {
+    let Some(object) = object else {
         all.remove(name);
         return;
     };
     let kinds = custom::kinds(&object, revision, before.as_deref());
     let definition = kinds.first().and_then(|kind| kind.custom());
     let definition = definition.map(|custom| Arc::clone(&custom.definition));
-    object::remove(&mut object, &["spec", "versions"]);
-    object::remove(&mut object, &["metadata", "managedFields"]);
-    object::remove(&mut object, &["metadata", "annotations"]);
-    all.insert(name.to_owned(), Known { object, definition, kinds });
+    all.insert(name.to_owned(), Known { summary: Summary::of(&object), definition, kinds });
 }
 
 /// Serves what all definitions define from now on.

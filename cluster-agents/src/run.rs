@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use kstore_kubernetes_client::Client;
+use kstore_kubernetes_client::{Client, MULTIPLEXED_MOST};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::{info, warn};
@@ -304,6 +304,8 @@ async fn collect(client: Client, out: Sender<Delta>) {
         .collect();
     let mut followers = JoinSet::new();
     let mut followed: BTreeMap<Resource, AbortHandle> = BTreeMap::new();
+    // There may be thousands of custom resources, and a connection costs far more memory than a stream.
+    let (mut shared, mut streams_left) = (client.clone(), 0);
     loop {
         let all = discovery::served(&client).await;
         for failure in &all.failures {
@@ -318,7 +320,11 @@ async fn collect(client: Client, out: Sender<Delta>) {
             }
             let name = (resource.group.to_string(), resource.kind.to_string());
             if !whole.contains(&name) && !followed.contains_key(&resource) {
-                let work = informer::follow_metadata(client.clone(), resource.clone(), out.clone());
+                if streams_left == 0 {
+                    (shared, streams_left) = (client.multiplexed().await, MULTIPLEXED_MOST);
+                }
+                streams_left -= 1;
+                let work = informer::follow_metadata(shared.clone(), resource.clone(), out.clone());
                 followed.insert(resource, followers.spawn(work));
             }
         }

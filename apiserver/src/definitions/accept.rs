@@ -6,6 +6,7 @@ use kstore_objects::object::{self, Object};
 use serde_json::{Value, json};
 
 use super::change;
+use super::summary::Summary;
 use crate::auth::lookup::Answer;
 use crate::registry::{Part, metadata};
 use crate::server::Server;
@@ -18,15 +19,11 @@ pub(super) struct Taken {
 }
 
 impl Taken {
-    pub(super) fn by<'a>(others: impl Iterator<Item = &'a Object>, own: &Object) -> Self {
-        let group = |of| object::text(of, &["spec", "group"]);
+    pub(super) fn by<'a>(others: impl Iterator<Item = &'a Summary>, group: &str) -> Self {
         let mut taken = Self::default();
-        for other in others.filter(|other| group(other) == group(own)) {
-            let name = |field| object::text(other, &["status", "acceptedNames", field]).to_owned();
-            taken.resources.extend([name("plural"), name("singular")]);
-            taken.kinds.extend([name("kind"), name("listKind")]);
-            let short = object::list(other, &["status", "acceptedNames", "shortNames"]);
-            taken.resources.extend(short.iter().filter_map(Value::as_str).map(str::to_owned));
+        for other in others.filter(|other| other.group == group) {
+            taken.resources.extend(other.accepted.resources.iter().cloned());
+            taken.kinds.extend(other.accepted.kinds.iter().cloned());
         }
         taken
     }
@@ -107,7 +104,7 @@ fn holds(definition: &Object, condition: &str) -> bool {
     state_of(definition, condition) == Some("True")
 }
 
-fn state_of<'a>(definition: &'a Object, condition: &str) -> Option<&'a str> {
+pub(super) fn state_of<'a>(definition: &'a Object, condition: &str) -> Option<&'a str> {
     let mut conditions = object::objects(definition, &["status", "conditions"]);
     let found = conditions.find(|one| object::text(one, &["type"]) == condition);
     found.map(|one| object::text(one, &["status"]))
@@ -142,7 +139,7 @@ mod tests {
         assert_eq!(first["status"]["conditions"][1]["reason"], "InitialNamesAccepted");
 
         let mut second = definition("gadgets", "Widget");
-        let taken = Taken::by([&first].into_iter(), &second);
+        let taken = Taken::by([Summary::of(&first)].iter(), "a.b");
         accept(&mut second, &taken, "now");
         let conditions = &second["status"]["conditions"];
         assert_eq!(conditions[0]["reason"], "ListKindConflict");

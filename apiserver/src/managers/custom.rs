@@ -30,8 +30,7 @@ impl Custom {
         definitions.insert(METADATA.to_owned(), json!({"type": "object"}));
         for kind in versions {
             let definition = &kind.custom()?.definition;
-            let text = definition.schema_text(&kind.api_version());
-            let mut schema: Value = serde_json::from_str(text).unwrap_or_default();
+            let mut schema = definition.schema_json(&kind.api_version());
             complete(&mut schema, Level::Root);
             definitions.insert(kind.api_version(), schema);
         }

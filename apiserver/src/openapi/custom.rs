@@ -26,8 +26,8 @@ fn kinds(kind: &Kind, name: &str) -> Value {
 
 /// The schema of the objects of a kind.
 pub(super) fn object(kind: &Kind, common: &Common) -> Value {
-    let text = kind.custom().map(|it| it.definition.schema_text(&kind.api_version()));
-    let mut schema: Value = serde_json::from_str(text.unwrap_or("{}")).unwrap_or_default();
+    let schema = kind.custom().map(|it| it.definition.schema_json(&kind.api_version()));
+    let mut schema = schema.unwrap_or_else(|| json!({}));
     unfold(&mut schema, common);
     if let Some(members) = schema.as_object_mut() {
         members.entry("type").or_insert_with(|| "object".into());

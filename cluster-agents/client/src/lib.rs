@@ -36,6 +36,9 @@ const ANSWER_MOST: Duration = Duration::from_secs(70);
 /// How long a watch may be silent. Servers send a bookmark each minute, and end a watch in time.
 const SILENCE_MOST: Duration = Duration::from_secs(300);
 
+/// How many requests may share a connection of HTTP/2: servers allow a hundred at least.
+pub const MULTIPLEXED_MOST: usize = 90;
+
 /// The body of an answer, as it comes in.
 pub type Body = BoxStream<'static, io::Result<Bytes>>;
 
@@ -57,6 +60,11 @@ impl std::fmt::Debug for Answer {
 pub trait Transport: Send + Sync {
     /// Sends a request; ready when the head of the answer is there.
     fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Answer, Error>>;
+
+    /// A transport to the same server whose requests share one new connection; `None` if it has no connections.
+    fn multiplexed(&self) -> Option<Arc<dyn Transport>> {
+        None
+    }
 }
 
 /// Why there is no answer to work with.
@@ -121,6 +129,19 @@ impl Client {
     #[must_use]
     pub fn over(transport: Arc<dyn Transport>) -> Self {
         Self { transport }
+    }
+
+    /// A client of the same server whose requests share one new connection, if the server speaks HTTP/2. It is for
+    /// [`MULTIPLEXED_MOST`] requests at a time; further ones may have to wait.
+    pub async fn multiplexed(&self) -> Self {
+        let Some(client) = self.transport.multiplexed().map(Self::over) else {
+            return self.clone();
+        };
+        // Until a connection is known to be HTTP/2, each request opens its own. A failure shows again with the next one.
+        if let Ok(first) = Request::get("/version").body(Vec::new()) {
+            drop(client.text(first).await);
+        }
+        client
     }
 
     /// Sends a request; refusals are answers, too.

@@ -1,10 +1,11 @@
 //! Requests over TCP and TLS.
 //!
 //! HTTP/1.1, so that each watch has a connection of its own: a server allows a connection of HTTP/2 a
-//! hundred streams or so, and with more kinds than that watches would leave no room for writes.
+//! hundred streams or so, and with more kinds than that watches would leave no room for writes. Who has very many
+//! watches asks for connections of HTTP/2 ([`Transport::multiplexed`]) and counts their streams.
 
 use std::io;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -35,6 +36,8 @@ const TOKEN_AGE_MOST: Duration = Duration::from_secs(60);
 
 pub(crate) struct Remote {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    /// Makes connections that are HTTP/2 if the server speaks it.
+    multiplexing: HttpsConnector<HttpConnector>,
     /// `https://host:port`, and the path below which the server lies.
     server: String,
     credentials: Credentials,
@@ -54,19 +57,20 @@ impl Remote {
         tcp.set_nodelay(true);
         tcp.set_connect_timeout(Some(CONNECT_MOST));
         tcp.set_keepalive(Some(SILENCE));
-        let mut secure =
-            HttpsConnectorBuilder::new().with_tls_config(tls::config(config)?).https_or_http();
-        if let Some(name) = &config.server_name {
+        let tls = tls::config(config)?;
+        let secure = || {
+            let secure = HttpsConnectorBuilder::new().with_tls_config(tls.clone()).https_or_http();
+            let Some(name) = &config.server_name else { return Ok::<_, String>(secure) };
             let name = name.clone().try_into().map_err(|_| format!("{name} is not a name"))?;
-            secure =
-                secure.with_server_name_resolver(hyper_rustls::FixedServerNameResolver::new(name));
-        }
+            Ok(secure.with_server_name_resolver(hyper_rustls::FixedServerNameResolver::new(name)))
+        };
+        let multiplexing = secure()?.enable_all_versions().wrap_connector(tcp.clone());
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_MOST)
-            .build(secure.enable_http1().wrap_connector(tcp));
+            .build(secure()?.enable_http1().wrap_connector(tcp));
         let credentials = config.credentials.clone();
-        Ok(Self { client, server, credentials, authorization: Mutex::new(None) })
+        Ok(Self { client, multiplexing, server, credentials, authorization: Mutex::new(None) })
     }
 
     fn authorization(&self) -> Result<Option<HeaderValue>, Error> {
@@ -111,6 +115,20 @@ impl Remote {
 impl Transport for Remote {
     fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Answer, Error>> {
         self.ask(request).boxed()
+    }
+
+    fn multiplexed(&self) -> Option<Arc<dyn Transport>> {
+        // The pool takes a connection for idle while no stream is opened, however many are running.
+        let client = Client::builder(TokioExecutor::new())
+            .pool_idle_timeout(None)
+            .build(self.multiplexing.clone());
+        Some(Arc::new(Self {
+            client,
+            multiplexing: self.multiplexing.clone(),
+            server: self.server.clone(),
+            credentials: self.credentials.clone(),
+            authorization: Mutex::new(None),
+        }))
     }
 }
 

@@ -9,6 +9,7 @@ use kstore_objects::schema::types;
 use kstore_objects::structural::{Schema, Unknown};
 use serde_json::{Value, json};
 
+use super::packed::Packed;
 use super::rules::Checks;
 use crate::definitions::{RULES, storage_version};
 
@@ -37,7 +38,8 @@ pub struct Definition {
 struct Version {
     api_version: String,
     /// The schema as JSON.
-    text: Box<str>,
+    json: Packed,
+    has_rules: bool,
     read: Mutex<Option<Arc<Schema>>>,
     rules: Mutex<Option<Arc<Checks>>>,
     /// Whether somebody has asked for it since [`Definition::forget_unused`].
@@ -55,9 +57,11 @@ impl Definition {
         let versions = objects(of, &["spec", "versions"]).map(|version| {
             let nothing = json!({});
             let schema = object::at(version, &["schema", "openAPIV3Schema"]).unwrap_or(&nothing);
+            let text = schema.to_string();
             Version {
                 api_version: format!("{group}/{}", object::text(version, &["name"])),
-                text: schema.to_string().into(),
+                json: Packed::new(&text),
+                has_rules: text.contains(RULES),
                 read: Mutex::default(),
                 rules: Mutex::default(),
                 is_used: AtomicBool::new(false),
@@ -99,9 +103,9 @@ impl Definition {
 
     /// The schema of a version, as JSON.
     #[must_use]
-    pub fn schema_text(&self, api_version: &str) -> &str {
+    pub fn schema_json(&self, api_version: &str) -> Value {
         let found = self.versions.iter().find(|version| version.api_version == api_version);
-        found.map_or("{}", |version| &version.text)
+        found.map_or_else(|| json!({}), |version| version.json.unpack())
     }
 
     /// The schema of a version; one that is none knows nothing.
@@ -111,10 +115,7 @@ impl Definition {
         };
         version.is_used.store(true, Ordering::Relaxed);
         let mut read = version.read.lock().unwrap_or_else(PoisonError::into_inner);
-        let make = || {
-            let text: Value = serde_json::from_str(&version.text).unwrap_or_default();
-            Arc::new(Schema::read(&text))
-        };
+        let make = || Arc::new(Schema::read(&version.json.unpack()));
         Arc::clone(read.get_or_insert_with(make))
     }
 
@@ -125,11 +126,10 @@ impl Definition {
         };
         let mut rules = version.rules.lock().unwrap_or_else(PoisonError::into_inner);
         let make = || {
-            if !version.text.contains(RULES) {
+            if !version.has_rules {
                 return Arc::default();
             }
-            let text: Value = serde_json::from_str(&version.text).unwrap_or_default();
-            Arc::new(Checks::read(&text))
+            Arc::new(Checks::read(&version.json.unpack()))
         };
         Arc::clone(rules.get_or_insert_with(make))
     }

@@ -9,6 +9,7 @@
 
 mod columns;
 mod definition;
+mod packed;
 mod rules;
 mod versions;
 

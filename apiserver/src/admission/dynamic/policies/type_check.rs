@@ -70,9 +70,7 @@ fn named_kinds<'a>(policy: &Object, catalogue: &'a Catalogue) -> Vec<&'a Kind> {
 
 fn shape_of(kind: &Kind) -> Option<Shape> {
     let mut schema = match kind.custom() {
-        Some(custom) => {
-            serde_json::from_str(custom.definition.schema_text(&kind.api_version())).ok()?
-        }
+        Some(custom) => custom.definition.schema_json(&kind.api_version()),
         None => schema_of(&Form::Message(kind.type_id()?), &[]),
     };
     let metadata = Form::Message(types().named("meta.v1.ObjectMeta")?);
