@@ -23,6 +23,10 @@ impl Api {
         &self,
         request: etcd::MemberAddRequest,
     ) -> Result<etcd::MemberAddResponse, Status> {
+        if self.settings().is_in_memory {
+            let why = "kstore: members cannot be added to one that runs with --in-memory";
+            return Err(Status::failed_precondition(why));
+        }
         let peer_urls = peer_urls(&request.peer_ur_ls)?;
         let change = MemberChange::Add { peer_urls, is_learner: request.is_learner };
         let id = self.change_members(change).await?;

@@ -23,6 +23,8 @@ pub struct Settings {
     pub progress_interval: Duration,
     /// What a change of the members must not do.
     pub member_changes: ChangeRules,
+    /// Whether the member loses its data when it ends; then no other member may be added.
+    pub is_in_memory: bool,
     /// The interval of the leader's heartbeats.
     pub heartbeat: Duration,
     /// How long members do without a leader before they look for another.
@@ -123,6 +125,7 @@ impl Default for Settings {
             quota_bytes: Some(2 << 30),
             progress_interval: Duration::from_secs(600),
             member_changes: ChangeRules::default(),
+            is_in_memory: false,
             heartbeat: Duration::from_millis(100),
             election_timeout: Duration::from_millis(1000),
             web: Web::default(),

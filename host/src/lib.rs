@@ -6,6 +6,7 @@
 //!   Disk  Clock  Random  Jobs
 //!      |                   \
 //!   os::OsDisk, os::OsClock, os::OsRandom, threads::ThreadJobs     the real ones
+//!   memory::MemoryDisk                                             for `--in-memory`
 //!   testkit::SimDisk, SimClock, SimRandom, SimJobs                 the simulated ones
 //! ```
 //!
@@ -19,8 +20,10 @@ mod clock;
 mod direct;
 mod disk;
 mod jobs;
+pub mod memory;
 pub mod os;
 pub mod process;
+pub mod programs;
 mod random;
 pub mod terminal;
 pub mod threads;

@@ -10,6 +10,7 @@
 //!   kstore            up                    server::up     with an API server and agents
 //!   kstore            apiserver             kubernetes::run_api_server, on any etcd
 //!   kstore            scheduler, ...        kubernetes::run_alone: an agent
+//!   kstore            envtest               envtest::run   links for tests of operators
 //!   kstore            man                   man::run       pages of the manual
 //!   kstore            help                  the same as --help behind the command
 //!   kstore            anything else         client::run    with help of its own
@@ -26,6 +27,7 @@ use std::process::ExitCode;
 use kubernetes::{Agent, Program};
 
 mod client;
+mod envtest;
 mod kubernetes;
 mod man;
 mod overview;
@@ -54,6 +56,7 @@ fn kstore(words: Vec<OsString>) -> ExitCode {
     match command {
         "server" => server::run(&flags()),
         "up" => server::up(&flags()),
+        "envtest" => envtest::run(&flags()),
         "man" => man::run(&flags()),
         "apiserver" => kubernetes::run_api_server(Program::Kstore, &flags()),
         _ => match Agent::named(command) {

@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use kstore_host::os::OsDisk;
 use kstore_host::{Disk, OpenMode, make_directory};
 
-use crate::{client, complain, kubernetes, overview, print, server, version};
+use crate::{client, complain, envtest, kubernetes, overview, print, server, version};
 
 const HELP: &str = "\
 usage: kstore man [DIR]
@@ -71,7 +71,8 @@ fn entries() -> Vec<Entry> {
         let about = overview::about(name).unwrap_or_default().to_owned();
         Entry { name: name.to_owned(), about, help }
     };
-    let mut entries = vec![top, own("man", HELP.to_owned())];
+    let mut entries =
+        vec![top, own("man", HELP.to_owned()), own("envtest", envtest::HELP.to_owned())];
     entries.extend(server::helps().into_iter().map(|(name, help)| own(name, help)));
     entries.extend(kubernetes::helps().into_iter().map(|(name, help)| own(name, help)));
     entries.extend(client::entries());

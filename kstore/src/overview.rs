@@ -12,6 +12,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("scheduler", "the scheduler alone"),
             ("controller-manager", "the controllers alone"),
             ("hollow", "a node that starts no containers, for tests"),
+            ("envtest", "lay out etcd and kube-apiserver for the tests of an operator"),
         ],
     ),
     (

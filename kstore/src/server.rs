@@ -25,6 +25,7 @@ mod config_file;
 mod flags;
 mod greeting;
 mod help;
+mod in_memory;
 pub(crate) mod logs;
 mod notify;
 mod serve;
@@ -41,6 +42,9 @@ use kstore_host::Disk;
 use kstore_host::os::OsDisk;
 
 use crate::client::{FOUNDERS, TOKEN};
+
+pub(crate) use greeting::in_shell;
+pub(crate) use in_memory::Medium;
 
 /// The help of each command.
 pub(crate) fn helps() -> [(&'static str, String); 2] {

@@ -1,10 +1,11 @@
-//! The simulated disk and this machine's answer the same to any script that no power cut interrupts.
+//! The simulated disk, the one in memory and this machine's answer the same to any script that no power cut interrupts.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use kstore_host::memory::MemoryDisk;
 use kstore_host::os::OsDisk;
 use kstore_host::{Disk, File, OpenMode};
 use kstore_testkit::{Prng, SimDisk};
@@ -165,8 +166,13 @@ impl Side {
     }
 }
 
+/// Whether an answer is an error of a kind that no caller tells apart.
+fn is_misuse(answer: &str) -> bool {
+    answer.starts_with(char::is_uppercase) && !["NotFound", "AlreadyExists"].contains(&answer)
+}
+
 #[test]
-fn both_disks_answer_every_script_alike() {
+fn all_disks_answer_every_script_alike() {
     for seed in 0..150 {
         let scratch = Scratch::new();
         let mut prng = Prng::new(seed);
@@ -174,6 +180,9 @@ fn both_disks_answer_every_script_alike() {
         sim.create_dir(Path::new("/base")).expect("an empty disk has room");
         let mut real = Side::new(Arc::new(OsDisk), &scratch.0);
         let mut simulated = Side::new(Arc::new(sim), Path::new("/base"));
+        let memory = MemoryDisk::default();
+        memory.create_dir(Path::new("base")).expect("an empty disk has room");
+        let mut in_memory = Side::new(Arc::new(memory), Path::new("base"));
         for number in 0..120 {
             let step = step(&mut prng);
             // Linux opens directories for reading; nobody has a use for that.
@@ -182,6 +191,9 @@ fn both_disks_answer_every_script_alike() {
             }
             let (one, other) = (real.take(&step), simulated.take(&step));
             assert_eq!(one, other, "seed {seed}, step {number}: {step:?}");
+            let third = in_memory.take(&step);
+            let is_alike = one == third || is_misuse(&one) && is_misuse(&third);
+            assert!(is_alike, "seed {seed}, step {number}: {step:?}: {third}, not {one}");
         }
     }
 }

@@ -13,10 +13,9 @@ kubectl="$(realpath -- "$(command -v -- "${2:?a kubectl}")")"
 assets="$(mktemp -d "${TMPDIR:-/tmp}/kube-envtest.XXXXXX")"
 trap 'rm -rf "$assets"' EXIT
 
-ln -s "$kstore" "$assets/etcd"
-ln -s "$kstore" "$assets/kube-apiserver"
 ln -s "$kubectl" "$assets/kubectl"
-export KUBEBUILDER_ASSETS="$assets"
+KUBEBUILDER_ASSETS="$("$kstore" envtest --in-memory "$assets")"
+export KUBEBUILDER_ASSETS
 . "$here/../go.sh"
 # shellcheck disable=SC2086 # GOTEST is a list of words
 go test -C "$here/envtest" -vet=off -count=1 -timeout 5m ${GOTEST:-} .

@@ -20,6 +20,7 @@ use crate::version;
 use super::compactor::{AutoCompaction, Mode};
 use super::flags::Given;
 use super::help;
+use super::in_memory::{self, Medium};
 use super::logs::{self, Logs};
 use super::size;
 use super::tls::Tls;
@@ -45,6 +46,7 @@ pub(crate) enum Asked {
 pub(crate) struct Config {
     pub(crate) name: String,
     pub(crate) data_dir: PathBuf,
+    pub(crate) medium: Medium,
     pub(crate) listen_client: Vec<MemberUrl>,
     /// Where plain HTTP has listeners of its own; then the others speak gRPC only.
     pub(crate) listen_http: Vec<MemberUrl>,
@@ -101,8 +103,9 @@ impl Config {
         let data_dir = data_dir(given);
         let tls = Tls::of(given, &data_dir)?;
         let notes = given.notes.iter().chain(&tls.notes).cloned().collect();
-        let config = Self {
+        let mut config = Self {
             data_dir: data_dir.clone(),
+            medium: Medium::Disk,
             cluster: cluster(given, &name)?,
             cluster_state: cluster_state(given)?,
             is_forced: given.switch("force-new-cluster")?,
@@ -128,6 +131,9 @@ impl Config {
             timing,
             tls,
         };
+        if given.switch("in-memory")? {
+            in_memory::configure(&mut config)?;
+        }
         config.check()?;
         Ok(Asked::Serve(Box::new(config)))
     }
@@ -144,6 +150,7 @@ impl Config {
         let mut given = given.clone();
         given.set_default("data-dir", "kstore.data");
         given.set_default("secure-port", "6443");
+        given.set_default("memory", "64MiB");
         given.set_default("log-level", "warn");
         let is_open = given.value("listen-client-urls").is_some();
         let asked = Self::of(&given)?;
@@ -528,6 +535,8 @@ mod tests {
             &["--heartbeat-interval=500", "--election-timeout=1000"],
             &["--name=c", "--initial-cluster=a=http://h:1"],
             &["--listen-client-urls=https://h:1"],
+            &["--in-memory", "--name=a", "--initial-cluster=a=http://h:1,b=http://h:2"],
+            &["--in-memory", "--initial-cluster-state=existing"],
             &["--cert-file=c"],
             &["--client-cert-auth"],
             &["--initial-cluster-state=maybe"],

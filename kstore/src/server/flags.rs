@@ -91,6 +91,7 @@ const FLAGS: &[(&str, Use)] = &[
     ("heartbeat-interval", Use::Value),
     ("history-retention", Use::Value),
     ("host-whitelist", Use::Value),
+    ("in-memory", Use::Switch),
     ("initial-advertise-peer-urls", Use::Value),
     ("initial-cluster", Use::Value),
     ("initial-cluster-state", Use::Value),

@@ -38,7 +38,7 @@ fn text(config: &Config, address: SocketAddr) -> String {
 }
 
 /// A path that a shell takes as it is, in whatever directory it runs.
-fn in_shell(path: &Path) -> String {
+pub(crate) fn in_shell(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let path = path.to_string_lossy();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+,:@%".contains(c);

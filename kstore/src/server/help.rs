@@ -10,6 +10,8 @@ variable instead: --data-dir is ETCD_DATA_DIR. Defaults are in brackets.
 the member
   --name NAME                        the member's name (default)
   --data-dir DIR                     where everything that it keeps lies (NAME.etcd)
+  --in-memory                        for tests: keeps the data in memory, and loses them when it ends;
+                                     not with other members, nor with a DIR that holds data
   --listen-client-urls URLS          where clients are served (http://localhost:2379)
   --advertise-client-urls URLS       what clients are told about it (the same)
   --listen-client-http-urls URLS     listeners for plain HTTP; the others speak gRPC only then (none)
@@ -112,12 +114,15 @@ controllers, and one hollow node, on which pods get as far as Running but no con
 When it is ready it says what to type next. Ctrl-C ends it; the next start finds everything again.
 
   --data-dir DIR                     where everything lies (kstore.data)
+  --in-memory                        for tests: keeps the data in memory, and loses them when it ends;
+                                     DIR gets only certificates and kubeconfigs
   --secure-port PORT                 where kubectl is served (6443)
   --bind-address IP                  on this address (127.0.0.1)
   --apiserver-names NAME,...         more names that the server's certificate is good for
   --kubeconfig FILE                  where the administrator's kubeconfig is written
                                      (DIR/admin.kubeconfig)
   --service-cluster-ip-range RANGE   the addresses of services (10.96.0.0/12)
+  --memory SIZE                      caches of the store; more for thousands of pods (64MiB)
   --history-retention D              how long old states are kept; 0 for not at all (24h)
   --log-level LEVEL                  debug, info, warn or error (warn)
   --listen-client-urls URL           opens the store to etcd's clients (closed)

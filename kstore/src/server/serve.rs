@@ -25,6 +25,7 @@ use crate::kubernetes::{Agents, ApiHost, ApiServer, LocalStorage};
 use super::compactor;
 use super::config::Config;
 use super::greeting;
+use super::in_memory::{self, Medium};
 use super::notify;
 use super::timed_disk::TimedDisk;
 use super::tls;
@@ -44,6 +45,10 @@ const PUBLISH_AGAIN: Duration = Duration::from_millis(100);
 
 /// Connections that wait to be accepted; the kernel keeps further ones waiting at the clients.
 const WAITING_MAX: u32 = 1024;
+
+/// Beside an API server, whose feeds keep the newest events themselves, the watch window and the log's tail are this
+/// much smaller than the store's cache of recent records, which holds the same writes once more.
+const NEWEST_WRITES_DIVISOR: usize = 4;
 
 /// Runs a member until a signal; an error is one line.
 pub(crate) fn serve(config: Config) -> Result<(), String> {
@@ -96,6 +101,16 @@ impl Machine {
 async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
     let mut signals = Signals::open()?;
     let machine = Machine::open();
+    let (mut options, mut host) = (start_options(&config), host_parts(&machine));
+    let medium = config.medium;
+    let _lock = match medium {
+        // The member locks its directory itself.
+        Medium::Disk => None,
+        Medium::Memory => {
+            in_memory::mount(&mut options, &mut host);
+            in_memory::claim_directory(&config)?
+        }
+    };
     tls::make_self_signed(&config, &machine.disk, &*machine.clock)?;
     let tokens = config.tokens.open(&*machine.disk)?;
     let traces = config.collector.as_ref().map(Exporter::start).transpose()?;
@@ -105,7 +120,6 @@ async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
     let net = TonicNet::new(tls::to_peers(&config, sockets.peer_tls, &*machine.disk));
     let reception = Reception::default();
     let peers = Group::of_peers(sockets.peers, reception.clone(), raft_runtime);
-    let (options, host) = (start_options(&config), host_parts(&machine));
     let starting = raft_runtime.spawn(start(options, host, net, reception));
     let member = tokio::select! {
         started = starting => started.map_err(|error| format!("start member: {error}"))??,
@@ -131,8 +145,11 @@ async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
         () = signals.stop() => {}
     }
     tracing::info!("stopping");
-    kubernetes.end().await;
-    served.stop(&member).await;
+    // In memory there is nothing to save, and no write is worth waiting for.
+    if medium == Medium::Disk {
+        kubernetes.end().await;
+        served.stop(&member).await;
+    }
     if let Some(exporter) = exporter {
         exporter.end().await;
     }
@@ -282,6 +299,11 @@ fn start_options(config: &Config) -> StartOptions {
     options.timing = config.timing;
     options.lease_checkpoints = config.lease_checkpoints;
     options.store = kstore_mvcc::Options::within(config.memory);
+    if config.api.is_some() {
+        let bytes = options.store.recent_bytes / NEWEST_WRITES_DIVISOR;
+        options.hub.window_weight = bytes;
+        options.wal.tail_bytes = bytes as u64;
+    }
     options.history = config.history.clone();
     if cfg!(feature = "next-version") {
         options.versions.newest = options.versions.newest.next();
