@@ -9,8 +9,12 @@
 mod bench;
 #[path = "hostile/case.rs"]
 mod case;
+#[path = "hostile/extensions.rs"]
+mod extensions;
 #[path = "hostile/fields.rs"]
 mod fields;
+#[path = "hostile/hook.rs"]
+mod hook;
 #[path = "support/memory.rs"]
 mod memory;
 #[path = "hostile/patches.rs"]
@@ -23,6 +27,8 @@ mod people;
 mod queries;
 #[path = "hostile/texts.rs"]
 mod texts;
+#[path = "hostile/webhooks.rs"]
+mod webhooks;
 #[path = "hostile/weigh.rs"]
 mod weigh;
 #[path = "hostile/wire.rs"]
