@@ -126,6 +126,8 @@ widgets() { # widgets SERVER: a definition, how long it takes until its first ob
     create-objects --resource widgets --clients 16 --total "$(of 10000)"
   measure "list of $(of 10000) custom resources of 1 KB, 1 client" "$server" "p50_us server_cpu_per_million peak_mib" \
     list-objects --resource widgets --clients 1 --total 5
+  measure "create custom resources of 1 KB, 16 clients, 50 watch all of them" "$server" "per_second server_cpu_per_million" \
+    create-objects --resource widgets --clients 16 --watchers 50 --namespace kube-public --total "$(of 5000)"
 }
 
 loads() { # loads SERVER

@@ -101,7 +101,7 @@ struct Rest {
     /// How many objects there are to be read: operations take any of them, each as likely.
     #[arg(long, default_value_t = 10_000)]
     objects: u64,
-    /// How many watch the pods of a node each meanwhile; the run ends when they have seen all.
+    /// How many watch meanwhile, the pods of a node each or all other objects; the run ends when they have seen all.
     #[arg(long, default_value_t = 0)]
     watchers: u64,
     /// In which form lists are asked for.

@@ -89,7 +89,7 @@ pub(crate) struct Plan {
     pub(crate) namespace: String,
     pub(crate) bytes: usize,
     pub(crate) objects: u64,
-    /// How many watch the pods of a node each, as kubelets do.
+    /// How many watch: the pods of a node each, as kubelets do, or all other objects, as controllers do.
     pub(crate) watchers: u64,
     pub(crate) form: Form,
     /// The labels of a list's objects; empty for all.
@@ -181,7 +181,10 @@ impl Objects {
                 _ => connection(config).await?,
             };
             let Self { server, collection, .. } = self;
-            let node = format!("fieldSelector=spec.nodeName%3Dnode-{number}");
+            let node = match self.plan.wanted {
+                Wanted::Pods => format!("fieldSelector=spec.nodeName%3Dnode-{number}"),
+                _ => String::new(),
+            };
             let url = format!("{server}{collection}?watch=1&timeoutSeconds=3000&{node}");
             connection.ready().await.map_err(|e| e.to_string())?;
             let answer = connection.send_request(request(Method::GET, url, String::new())?).await;
@@ -312,9 +315,11 @@ impl Target for Objects {
         Ok(Found::It)
     }
 
-    /// Each object is news for one of those who watch.
+    /// A pod is news for one watcher, any other object for all.
     async fn settle(&self, operations: u64) -> Result<(), String> {
-        while self.plan.watchers > 0 && self.watched.events.get() < operations {
+        let Plan { wanted, watchers, .. } = self.plan;
+        let each = if wanted == Wanted::Pods { watchers.min(1) } else { watchers };
+        while self.watched.events.get() < operations * each {
             if self.watched.ended.get() > 0 {
                 return Err("a watch has ended".to_owned());
             }

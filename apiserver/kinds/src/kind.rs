@@ -270,24 +270,42 @@ impl Kind {
     /// Says what is wrong besides with a new object.
     pub fn validate_create(&self, object: &Object, errors: &mut FieldErrors) {
         match &self.custom {
-            Some(custom) => custom.validate(object, None, errors),
+            Some(custom) => drop(custom.validate(object, None, errors)),
             None => (self.rules.validate_create)(object, errors),
         }
     }
 
     /// Says what is wrong besides with a change.
-    pub fn validate_update(&self, new: &Object, old: &Object, errors: &mut FieldErrors) {
+    /// The answer is warnings about what was wrong before and may stay.
+    pub fn validate_update(
+        &self,
+        new: &Object,
+        old: &Object,
+        errors: &mut FieldErrors,
+    ) -> Vec<String> {
         match &self.custom {
             Some(custom) => custom.validate(new, Some(old), errors),
-            None => (self.rules.validate_update)(new, old, errors),
+            None => {
+                (self.rules.validate_update)(new, old, errors);
+                Vec::new()
+            }
         }
     }
 
     /// Says what is wrong with a change of the status through its own path.
-    pub fn validate_status_update(&self, new: &Object, old: &Object, errors: &mut FieldErrors) {
+    /// The answer is warnings about what was wrong before and may stay.
+    pub fn validate_status_update(
+        &self,
+        new: &Object,
+        old: &Object,
+        errors: &mut FieldErrors,
+    ) -> Vec<String> {
         match &self.custom {
             Some(custom) => custom.validate_status(new, old, errors),
-            None => (self.rules.validate_status_update)(new, old, errors),
+            None => {
+                (self.rules.validate_status_update)(new, old, errors);
+                Vec::new()
+            }
         }
     }
 

@@ -148,10 +148,7 @@ impl Registry {
         kind.note_time(&mut new, &metadata::timestamp(self.now()));
         let unreserved = kind.has_addresses.then(|| new.clone());
         let mut reserved = self.reserve(call, &mut new, Some(old)).await?;
-        check_change(kind, part, &new, old)?;
-        if part == Part::Main {
-            kind.warnings(&new, Some(old)).into_iter().for_each(|text| call.warn(text));
-        }
+        check_change(kind, part, &new, old)?.into_iter().for_each(|text| call.warn(text));
         self.admit(call, Step::Validate, Some(&mut new), Some(old)).await?;
         for _ in 0..ATTEMPTS {
             let quotas = self.charge(call, &mut new, Some(old)).await?;
@@ -297,21 +294,22 @@ fn keep_all_but_status(new: &mut Object, old: &Object) {
     };
 }
 
-/// What is wrong with a change.
-fn check_change(kind: &Kind, part: Part, new: &Object, old: &Object) -> Answer<()> {
-    let mut errors = FieldErrors::default();
+/// Refuses a change that is wrong; the answer is warnings.
+fn check_change(kind: &Kind, part: Part, new: &Object, old: &Object) -> Answer<Vec<String>> {
+    let (mut errors, mut warnings) = (FieldErrors::default(), Vec::new());
     meta::validate_update(new, old, kind, &mut errors);
     match part {
-        Part::Status => kind.validate_status_update(new, old, &mut errors),
+        Part::Status => warnings = kind.validate_status_update(new, old, &mut errors),
         Part::Named(name) => kind.validate_part(name, new, old, &mut errors),
         // Who makes a whole object may change what updates must not: a binding sets the node.
         Part::Whole => kind.validate(new, &mut errors),
         Part::Main => {
             kind.validate(new, &mut errors);
-            kind.validate_update(new, old, &mut errors);
+            warnings = kind.validate_update(new, old, &mut errors);
+            warnings.extend(kind.warnings(new, Some(old)));
         }
     }
-    invalid_if(kind, new, &errors)
+    invalid_if(kind, new, &errors).map(|()| warnings)
 }
 
 /// Whether an object that is being deleted has nothing left that holds it.

@@ -263,8 +263,13 @@ impl Custom {
         }
     }
 
-    /// Checks an object, which was another before.
-    pub(crate) fn validate(&self, new: &Object, old: Option<&Object>, errors: &mut FieldErrors) {
+    /// Checks an object, which was another before. The answer is warnings about what may stay wrong.
+    pub(crate) fn validate(
+        &self,
+        new: &Object,
+        old: Option<&Object>,
+        errors: &mut FieldErrors,
+    ) -> Vec<String> {
         let (schema, whole) = (self.schema(), Path::default());
         let (value, old_value) = (Value::from(new.clone()), old.cloned().map(Value::from));
         schema.check(&value, old_value.as_ref(), &whole, errors);
@@ -278,17 +283,22 @@ impl Custom {
         if before.is_empty() {
             schema.check_lists(new, &whole, errors);
         }
-        self.definition.rules(&self.api_version).ask(&value, old_value.as_ref(), errors);
+        self.definition.rules(&self.api_version).ask(&value, old_value.as_ref(), errors)
     }
 
-    pub(crate) fn validate_status(&self, new: &Object, old: &Object, errors: &mut FieldErrors) {
+    pub(crate) fn validate_status(
+        &self,
+        new: &Object,
+        old: &Object,
+        errors: &mut FieldErrors,
+    ) -> Vec<String> {
         let schema = self.schema();
         if let (Some(of), Some(status)) = (schema.member("status"), new.get("status")) {
             of.check(status, old.get("status"), &Path::new("status"), errors);
         }
         self.check_scale(new, errors);
         let rules = self.definition.rules(&self.api_version);
-        rules.ask(&Value::from(new.clone()), Some(&Value::from(old.clone())), errors);
+        rules.ask(&Value::from(new.clone()), Some(&Value::from(old.clone())), errors)
     }
 
     fn check_scale(&self, object: &Object, errors: &mut FieldErrors) {

@@ -121,10 +121,16 @@ impl Checks {
             && self.more.is_empty()
     }
 
-    /// Evaluates all rules on `new`; `old` is its state before (`oldSelf`).
-    pub(super) fn ask(&self, new: &Value, old: Option<&Value>, errors: &mut FieldErrors) {
+    /// Evaluates all rules on `new`; `old` is its state before (`oldSelf`). The answer is warnings about what
+    /// fails a rule and may stay because it has not changed.
+    pub(super) fn ask(
+        &self,
+        new: &Value,
+        old: Option<&Value>,
+        errors: &mut FieldErrors,
+    ) -> Vec<String> {
         if self.is_empty() {
-            return;
+            return Vec::new();
         }
         let is_blocking = |fault| {
             matches!(
@@ -139,13 +145,20 @@ impl Checks {
         if errors.0.iter().any(|error| is_blocking(error.fault)) {
             let detail = "some validation rules were not checked because the object was invalid; \
                           correct the existing errors to complete validation";
-            return errors.invalid(&Path::new("<nil>"), Value::Null, detail);
+            errors.invalid(&Path::new("<nil>"), Value::Null, detail);
+            return Vec::new();
         }
         let pair = old.map(|old| Pair { new, old, is_same: OnceCell::new() });
-        let mut asking = Asking { left: MOST_OF_ALL, budget: Budget::new(MOST_OF_RULE), errors };
+        let mut asking = Asking {
+            left: MOST_OF_ALL,
+            budget: Budget::new(MOST_OF_RULE),
+            errors,
+            ratcheted: FieldErrors::default(),
+        };
         let seen = Seen { pair: pair.as_ref(), above: None };
         // Whoever is out of budget has said so.
         let _ended = asking.value(self, new, old, &seen, &Path::default());
+        asking.ratcheted.0.iter().map(ToString::to_string).collect()
     }
 }
 
@@ -177,6 +190,7 @@ struct Asking<'a> {
     left: u64,
     budget: Budget,
     errors: &'a mut FieldErrors,
+    ratcheted: FieldErrors,
 }
 
 impl Asking<'_> {
@@ -293,9 +307,6 @@ impl Asking<'_> {
             }
             Outcome::Bool(false) | Outcome::Text(_) => {}
         }
-        if !rule.uses_old && seen.is_unchanged() {
-            return Ok(());
-        }
         let detail = self.message(check, (new, old), shape);
         let at = match &check.at {
             Some(below) => path.child(&below.to_string()),
@@ -303,9 +314,11 @@ impl Asking<'_> {
         };
         // Lists and objects are not shown: they may be long.
         let is_shown = !matches!(of, "object" | "array");
+        let may_stay = !rule.uses_old && seen.is_unchanged();
+        let errors = if may_stay { &mut self.ratcheted } else { &mut *self.errors };
         match (check.fault, is_shown) {
-            (Fault::Invalid, false) => self.errors.contradiction(&at, detail),
-            (fault, _) => self.errors.add(fault, &at, new.clone(), detail),
+            (Fault::Invalid, false) => errors.contradiction(&at, detail),
+            (fault, _) => errors.add(fault, &at, new.clone(), detail),
         }
         Ok(())
     }

@@ -76,5 +76,6 @@ definition "$good
 quietly replace -f "$tmp/next.yaml"
 until ! k create --dry-run=server -f - <<<"$(ruled rc '{most: 2}')" >/dev/null 2>&1; do sleep 0.1; done
 prints "what was wrong before may stay" "ruled.$domain/ra patched" -- patch ruled ra --type=merge -p '{"metadata":{"labels":{"a":"b"}}}'
+warns "with a warning" "Warning: spec: Invalid value: most is more than 5" -- label ruled ra c=d
 rejects "until it changes" 'spec: Invalid value: most is more than 5$' -- patch ruled ra --type=merge -p '{"spec":{"most":3}}'
 quietly delete crd "ruled.$domain"
