@@ -120,7 +120,7 @@ func rule(group, version, resource string) []tree {
 func (c *Case) register(phase string, webhooks ...tree) {
 	c.Helper()
 	// What the controllers put into a new namespace is not for the webhooks to see.
-	c.until("the root certificate", func() bool { return c.ask("GET", c.maps("kube-root-ca.crt"), "").code == 200 })
+	c.until("the root certificate", func() bool { return c.ask("GET", c.maps("/kube-root-ca.crt"), "").code == 200 })
 	c.account()
 	probe := c.serve(allow)
 	var all []tree

@@ -46,7 +46,7 @@ func TestWebhookRequests(t *testing.T) {
 		h := c.serve(allow)
 		c.put("a")
 		c.register("validating", h.on("configmaps"))
-		c.must("DELETE", c.maps("a")+"?propagationPolicy=Background", nil)
+		c.must("DELETE", c.maps("/a")+"?propagationPolicy=Background", nil)
 		request := h.requests()[0]
 		c.eq("objects", []any{request["object"], at(request, "oldObject", "metadata", "name")}, []any{nil, "a"})
 		c.eq("options", request["options"], tree{"kind": "DeleteOptions", "apiVersion": "meta.k8s.io/v1", "propagationPolicy": "Background"})
@@ -56,7 +56,7 @@ func TestWebhookRequests(t *testing.T) {
 		c.register("mutating", h.on("configmaps"))
 		for _, operation := range []string{"CREATE", "UPDATE"} {
 			wish := tree{"apiVersion": "v1", "kind": "ConfigMap", "metadata": tree{"name": "a"}, "data": tree{"k": operation}}
-			c.must("PATCH", c.maps("a")+"?fieldManager=me", wish, applyPatch)
+			c.must("PATCH", c.maps("/a")+"?fieldManager=me", wish, applyPatch)
 			asked := h.requests()
 			c.eq("operation", asked[len(asked)-1]["operation"], operation)
 		}
@@ -82,7 +82,7 @@ func TestWebhookRequests(t *testing.T) {
 		c.put("in", "watched", "yes")
 		c.register("validating", h.on("configmaps", tree{"objectSelector": tree{"matchLabels": tree{"watched": "yes"}}}))
 		c.put("out")
-		c.must("PATCH", c.maps("in"), tree{"metadata": tree{"labels": nil}}, mergePatch)
+		c.must("PATCH", c.maps("/in"), tree{"metadata": tree{"labels": nil}}, mergePatch)
 		asked := h.requests()
 		c.eq("calls", []any{len(asked), asked[0]["name"]}, []any{1, "in"})
 	})
@@ -166,12 +166,12 @@ func TestWebhookMutation(t *testing.T) {
 		var once sync.Once
 		h := c.serve(func(request tree) tree {
 			if at(request, "object", "data", "slow") != nil {
-				once.Do(func() { c.ask("PATCH", c.maps("a"), `{"data":{"fast":"1"}}`, mergePatch) })
+				once.Do(func() { c.ask("PATCH", c.maps("/a"), `{"data":{"fast":"1"}}`, mergePatch) })
 			}
 			return allow(request)
 		})
 		c.register("mutating", h.on("configmaps"))
-		c.eq("kept", c.must("PATCH", c.maps("a"), tree{"data": tree{"slow": "1"}}, mergePatch).at("data", "fast"), "1")
+		c.eq("kept", c.must("PATCH", c.maps("/a"), tree{"data": tree{"slow": "1"}}, mergePatch).at("data", "fast"), "1")
 		c.eq("calls", len(h.requests()), 3)
 	})
 }
