@@ -19,7 +19,7 @@ use crate::http::budget::Budget;
 use crate::http::counts::Counts;
 use crate::managers::Trackers;
 use crate::openapi::Published;
-use crate::registry::{Cache, Converters, EventLeases, Feeds, Registry, Turns};
+use crate::registry::{Cache, Converters, EventLeases, Feeds, Registry, Turns, WAITING_SHARES};
 use crate::storage::Storage;
 
 /// What an API server is made of.
@@ -141,7 +141,7 @@ impl Server {
             traits: Cache::default(),
             trees: Cache::default(),
             large_writes: Semaphore::new(1),
-            large_writes_with_webhooks: Semaphore::new(4),
+            large_writes_with_webhooks: Semaphore::new(WAITING_SHARES),
             trees_of_lists: Semaphore::new(1),
             catalogue: RwLock::new(Catalogue::serving(&rules.served)),
         };

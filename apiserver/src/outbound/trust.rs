@@ -125,7 +125,16 @@ impl ServerCertVerifier for Verifier {
                 chain,
                 now,
                 algorithms,
-            )?;
+            )
+            .map_err(|error| match error {
+                // rustls refuses a self-signed authority for being one before it looks for its issuer.
+                Error::InvalidCertificate(CertificateError::Other(why))
+                    if why.to_string() == "CaUsedAsEndEntity" =>
+                {
+                    CertificateError::UnknownIssuer.into()
+                }
+                other => other,
+            })?;
         }
         verify_server_name(&parsed, name).map(|()| ServerCertVerified::assertion())
     }

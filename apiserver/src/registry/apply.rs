@@ -25,22 +25,20 @@ pub(crate) struct Wish<'a> {
 
 impl Registry {
     /// Notes in an object who wrote it.
-    pub(super) async fn note(
-        &self,
-        call: &Call<'_>,
-        old: Option<&Object>,
-        new: &mut Object,
-    ) -> Answer<()> {
-        let Noted::Manager(manager) = call.noted else { return Ok(()) };
+    pub(super) async fn note(&self, call: &Call<'_>, old: Option<&Object>, new: &mut Object) {
+        let Noted::Manager(manager) = call.noted else { return };
         let now = metadata::timestamp(self.now());
         let sent = call.kind.converted_by_webhook().map(|_| new.clone());
-        self.track(call, &mut |tracker| {
+        let mut run = |tracker: Tracker<'_>| {
             if let Some(sent) = &sent {
                 new.clone_from(sent);
             }
             tracker.updated(old, new, manager, &now);
-        })
-        .await
+        };
+        // As upstream, the write goes on without `managedFields`: finalizers can be removed when the webhook is gone.
+        if let Err(status) = self.track(call, &mut run).await {
+            tracing::warn!(why = %status, name = call.name, "failed to update managedFields");
+        }
     }
 
     /// Runs the tracker of fields: once, and again after each call of a conversion webhook that it needs.

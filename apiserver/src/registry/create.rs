@@ -20,9 +20,9 @@ impl Registry {
     pub(crate) async fn create(&self, call: &Call<'_>, object: Object) -> Answer<Object> {
         let mut object = object;
         metadata::wipe(&mut object);
-        let _turn = self.turn_for(call.kind, object::least_bytes(&object)).await;
+        let _turn = self.turn_for(call, object::least_bytes(&object)).await;
         call.kind.default(&mut object);
-        self.note(call, None, &mut object).await?;
+        self.note(call, None, &mut object).await;
         self.create_noted(call, object).await
     }
 

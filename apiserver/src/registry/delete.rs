@@ -4,7 +4,7 @@ use kstore_objects::object::{self, Object};
 use kstore_objects::status::{Resource, Status};
 use serde_json::Value;
 
-use super::{ATTEMPTS, Call, DryRun, Registry, metadata};
+use super::{Call, DryRun, RACES, Registry, metadata};
 use crate::auth::lookup::Answer;
 use crate::storage::{Guarded, Stored, Written};
 
@@ -50,7 +50,7 @@ impl Registry {
     /// Deletes an object.
     pub(crate) async fn delete(&self, call: &Call<'_>, options: &DeleteOptions) -> Answer<Deleted> {
         let mut current = self.stored(call).await?;
-        for _ in 0..ATTEMPTS {
+        for _ in 0..RACES {
             let old = self.decode(call.kind, &current.value, current.mod_revision).await?;
             check_meant(call, options, &old)?;
             self.admit_deletion(call, &old).await?;

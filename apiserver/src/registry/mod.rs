@@ -69,9 +69,12 @@ pub(crate) use turns::Turns;
 pub(crate) use update::{Part, Updated};
 pub(crate) use watch::{Shown as WatchShown, WatchEvent, WatchOptions, Watcher};
 
-/// How often a write is tried again when others are faster. (Upstream tries a patch five times and
-/// an unconditional update for ever; a bound is kinder.)
+/// How often a write is tried when what it depends on keeps changing; then it is a conflict.
 const ATTEMPTS: usize = 16;
+
+/// The same when others change the object itself. Each lost race is another's won, so this is more than there are
+/// writes under way: behind a webhook all of them may race. (Upstream tries until the request's time is over.)
+const RACES: usize = 256;
 
 /// The objects, and what may be done to them.
 pub(crate) struct Registry {
@@ -108,6 +111,9 @@ pub(crate) struct Registry {
 
 /// From so many bytes on the write of an object takes its turn.
 const LARGE_BYTES: usize = 64 << 10;
+
+/// Large writes that wait for webhooks have so many times [`LARGE_BYTES`] together; further ones wait for them.
+pub(crate) const WAITING_SHARES: usize = 48;
 
 /// States of a namespace that are looked at for its beginning.
 const NAMESPACE_STATES: usize = 100;
@@ -365,15 +371,18 @@ impl Registry {
     }
 
     /// Waits for a turn to write an object of so many bytes, if that is large.
-    async fn turn_for(&self, kind: &Kind, bytes: usize) -> Option<SemaphorePermit<'_>> {
+    async fn turn_for(&self, call: &Call<'_>, bytes: usize) -> Option<SemaphorePermit<'_>> {
         if bytes < LARGE_BYTES {
             return None;
         }
-        let may_wait =
-            kind.converted_by_webhook().is_some() || self.admission.may_call_webhook(kind);
-        let turns = if may_wait { &self.large_writes_with_webhooks } else { &self.large_writes };
+        let may_wait = call.kind.converted_by_webhook().is_some()
+            || self.admission.may_call_webhook(self, call.kind, call.namespace).await;
+        let shares = u32::try_from((bytes / LARGE_BYTES).min(WAITING_SHARES)).unwrap_or(1);
         // It fails only when it is closed, which nobody does.
-        turns.acquire().await.ok()
+        match may_wait {
+            true => self.large_writes_with_webhooks.acquire_many(shares).await.ok(),
+            false => self.large_writes.acquire().await.ok(),
+        }
     }
 
     /// That the namespace of a new object is as it is now.

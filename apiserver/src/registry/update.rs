@@ -9,7 +9,7 @@ use kstore_ownership::keep_times;
 use super::admit::Step;
 use super::apply::Wish;
 use super::create::invalid_if;
-use super::{ATTEMPTS, Call, DryRun, Registry, failure, metadata, revision, stored};
+use super::{ATTEMPTS, Call, DryRun, RACES, Registry, failure, metadata, revision, stored};
 use crate::auth;
 use crate::auth::lookup::Answer;
 use crate::storage::{Freshness, Guarded, Stored, Written};
@@ -110,12 +110,12 @@ impl Registry {
         mut edit: Edit<'_>,
     ) -> Answer<Object> {
         let mut current = self.stored(call).await?;
-        let turn = self.turn_for(call.kind, current.value.len()).await;
+        let turn = self.turn_for(call, current.value.len()).await;
         if turn.is_some() {
             // Others have had their turns meanwhile.
             current = self.stored(call).await?;
         }
-        for _ in 0..ATTEMPTS {
+        for _ in 0..RACES {
             let old = self.decode(call.kind, &current.value, current.mod_revision).await?;
             let new = match &mut edit {
                 Edit::Object(make) => make(&old)?,
@@ -142,7 +142,7 @@ impl Registry {
     ) -> Answer<Replaced> {
         let kind = call.kind;
         kind.default(&mut new);
-        self.note(call, Some(old), &mut new).await?;
+        self.note(call, Some(old), &mut new).await;
         self.admit(call, Step::Mutate, Some(&mut new), Some(old)).await?;
         prepare(kind, part, &mut new, old);
         kind.note_time(&mut new, &metadata::timestamp(self.now()));
@@ -150,10 +150,10 @@ impl Registry {
         let mut reserved = self.reserve(call, &mut new, Some(old)).await?;
         check_change(kind, part, &new, old)?.into_iter().for_each(|text| call.warn(text));
         self.admit(call, Step::Validate, Some(&mut new), Some(old)).await?;
+        let mut write = self.own_write(kind, current, old, &mut new).await?;
         for _ in 0..ATTEMPTS {
             let quotas = self.charge(call, &mut new, Some(old)).await?;
-            let own = self.own_write(kind, current, old, &mut new).await?;
-            let Some(own) = own.filter(|_| call.dry_run == DryRun::No) else {
+            let Some(own) = write.clone().filter(|_| call.dry_run == DryRun::No) else {
                 return Ok(Replaced::Done(new));
             };
             if own.value.is_none() {
@@ -176,6 +176,7 @@ impl Registry {
             if let Some(unreserved) = &unreserved {
                 new.clone_from(unreserved);
                 reserved = self.reserve(call, &mut new, Some(old)).await?;
+                write = self.own_write(kind, current, old, &mut new).await?;
             }
         }
         Err(call.modified())

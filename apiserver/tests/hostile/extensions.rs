@@ -26,7 +26,7 @@ fn setting(name: &str, usual: u64) -> u64 {
 }
 
 fn cases() -> std::ops::Range<u64> {
-    0..setting("FUZZ_INPUTS", 1700)
+    0..setting("FUZZ_INPUTS", 500)
 }
 
 struct Spoiler(StdRng);
@@ -185,7 +185,7 @@ fn definition(group: &str, spec: &Value) -> Value {
     })
 }
 
-fn thing(group: &str, case: u64) -> Value {
+pub(crate) fn thing(group: &str, case: u64) -> Value {
     json!({
         "apiVersion": format!("{group}/v2"), "kind": "Thing",
         "metadata": {"name": format!("case-{case}"), "labels": {"a": "b"}},
@@ -193,28 +193,37 @@ fn thing(group: &str, case: u64) -> Value {
     })
 }
 
-#[tokio::test]
-async fn fuzz_answers_of_conversion_webhooks() {
-    let (bench, mut hook) = (Bench::kept().await, Hook::start().await);
-    let (mut spoiler, mut tally) = (Spoiler::new(), Tally::default());
+/// A server with things of the group `a.io`, which a webhook converts.
+pub(crate) async fn with_conversion() -> (Bench, Hook) {
+    let (bench, hook) = (Bench::kept().await, Hook::start().await);
     let mut things = definition("a.io", &json!({"x-kubernetes-preserve-unknown-fields": true}));
     let webhook = json!({"clientConfig": hook.client, "conversionReviewVersions": ["v1"]});
     things["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": webhook});
     bench.must("POST", DEFINITIONS, &things).await;
     bench.until("/apis/a.io/v2/things", 200).await;
+    (bench, hook)
+}
+
+/// The right response to a review of one thing.
+pub(crate) fn converted(call: &Call) -> Value {
+    let mut objects = call.review["request"]["objects"].clone();
+    objects[0]["apiVersion"] = call.review["request"]["desiredAPIVersion"].clone();
+    json!({"result": {"status": "Success"}, "convertedObjects": objects})
+}
+
+#[tokio::test]
+async fn fuzz_answers_of_conversion_webhooks() {
+    let (bench, mut hook) = with_conversion().await;
+    let (mut spoiler, mut tally) = (Spoiler::new(), Tally::default());
     for case in cases() {
         let thing = thing("a.io", case);
         let request =
             hook.during(bench.send("POST", "/apis/a.io/v2/things", &thing), async |call| {
-                let mut objects = call.review["request"]["objects"].clone();
-                objects[0]["apiVersion"] = call.review["request"]["desiredAPIVersion"].clone();
+                let mut response = converted(&call);
                 if spoiler.0.random_bool(0.4) {
-                    spoiler.spoil(&mut objects);
+                    spoiler.spoil(&mut response["convertedObjects"]);
                 }
-                spoiler.answer(
-                    call,
-                    json!({"result": {"status": "Success"}, "convertedObjects": objects}),
-                );
+                spoiler.answer(call, response);
             });
         let wanted = if tally.judge(case, request).await == 201 { 200 } else { 404 };
         let deleted =

@@ -4,12 +4,14 @@ use std::convert::Infallible;
 
 use axum::body::Body;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
 
 use crate::bench::{Answered, Bench};
 use crate::case::MAPS;
-use crate::hook::{Hook, patching};
+use crate::extensions::{converted, thing, with_conversion};
+use crate::hook::{Call, Hook, patching};
 use crate::weigh;
 
 const DEFAULT: &str = "/api/v1/namespaces/default";
@@ -159,4 +161,42 @@ async fn a_patch_cannot_grow_an_object_beyond_a_request() {
         .during(bench.send("POST", MAPS, &named("a")), async |call| call.respond(patch.clone()))
         .await;
     assert_fails(&answered, 413, "too large");
+}
+
+#[tokio::test]
+async fn a_patch_that_loses_many_races_behind_a_webhook_is_not_told_of_a_conflict() {
+    let (bench, mut hook) = with_webhook("validating", "configmaps").await;
+    let path = format!("{MAPS}/a");
+    let patches: Vec<Value> = (0..40).map(|key| json!({"data": {key.to_string(): ""}})).collect();
+    hook.during(bench.must("POST", MAPS, &named("a")), async |call| call.allow()).await;
+    // All that are left are answered together, so one wins each round.
+    let (mut left, mut waiting) = (patches.len(), Vec::new());
+    hook.during(
+        join_all(patches.iter().map(|patch| bench.must("PATCH", &path, patch))),
+        async |call| {
+            waiting.push(call);
+            if waiting.len() == left {
+                waiting.drain(..).for_each(Call::allow);
+                left -= 1;
+            }
+        },
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_finalizer_can_be_removed_when_the_conversion_webhook_is_gone() {
+    let (bench, mut hook) = with_conversion().await;
+    let mut held = thing("a.io", 0);
+    held["metadata"]["finalizers"] = json!(["a.io/hold"]);
+    hook.during(bench.must("POST", "/apis/a.io/v2/things", &held), async |call| {
+        let response = converted(&call);
+        call.respond(response);
+    })
+    .await;
+    drop(hook);
+    let path = "/apis/a.io/v1/things/case-0";
+    bench.must("DELETE", path, &json!({})).await;
+    bench.must("PATCH", path, &json!({"metadata": {"finalizers": null}})).await;
+    assert_eq!(bench.send("GET", path, &json!({})).await.code, 404);
 }

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::policies::{Binding, Policy, PolicySet};
 use super::webhooks::Webhook;
+use crate::auth::lookup::{Lookup, core};
 
 /// The API group of the objects that configure admission.
 pub(crate) const GROUP: &str = "admissionregistration.k8s.io";
@@ -138,12 +139,24 @@ impl Configuration {
         drop(timeout(IN_FORCE, changes.wait_for(|state| state.followed[at] >= revision)).await);
     }
 
-    /// Whether a write to a resource may have to wait for a webhook.
-    pub(crate) fn may_call_webhook(&self, kind: &Kind) -> bool {
-        let snapshot = Arc::clone(&self.state.borrow().snapshot);
+    /// Whether a write to a resource in a namespace may have to wait for a webhook.
+    pub(crate) async fn may_call_webhook(
+        &self,
+        lookup: &dyn Lookup,
+        kind: &Kind,
+        namespace: &str,
+    ) -> bool {
+        let snapshot = Arc::clone(&self.0.borrow().snapshot);
+        if kind.group == GROUP || snapshot.is_empty() {
+            return false;
+        }
+        let namespace = match namespace {
+            "" => None,
+            name => lookup.get(core("namespaces"), "", name).await.ok().flatten(),
+        };
         let mut all =
             snapshot.mutating_webhooks().into_iter().chain(snapshot.validating_webhooks());
-        kind.group != GROUP && all.any(|webhook| webhook.criteria.name(&kind.resource))
+        all.any(|webhook| webhook.criteria.may_match(&kind.resource, namespace.as_deref()))
     }
 
     /// The configuration now; `None` if it has not been read in time.

@@ -45,10 +45,12 @@ impl Criteria {
         }
     }
 
-    /// Whether any rule names a resource, in whatever group and for whatever operation.
-    pub(super) fn name(&self, resource: &str) -> bool {
+    /// Whether some write to a resource in a namespace may match, whatever its group and operation.
+    pub(super) fn may_match(&self, resource: &str, namespace: Option<&Object>) -> bool {
         let mut named = self.rules.iter().flatten().flat_map(|rule| &rule.resources);
+        let selected = self.namespaces.as_ref().ok().zip(namespace);
         named.any(|pattern| fits(split(pattern).0, resource))
+            && selected.is_none_or(|(selector, namespace)| selector.selects(namespace))
     }
 
     /// The version of the resource in which a request matches, if it does.

@@ -75,7 +75,9 @@ impl Registry {
         if kind.converted_by_webhook().is_none() {
             return Ok(value);
         }
-        stored::encode(&self.decode(kind, &value, revision).await?)
+        let converted = stored::encode(&self.decode(kind, &value, revision).await?)?;
+        // Feeds keep both: equal bytes are shared.
+        Ok(if converted == value { value } else { converted })
     }
 
     /// The same for the items of a list. Each revision of an object is converted once while the cache holds it.

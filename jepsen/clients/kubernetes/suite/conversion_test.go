@@ -52,8 +52,8 @@ func (g *gadgets) convert(request tree) tree {
 		object := item.(tree)
 		object["apiVersion"] = request["desiredAPIVersion"]
 		if value := at(object, "spec", from); value != nil {
-			// The old field stays, for the server to prune.
 			object["spec"].(tree)[to] = value
+			delete(object["spec"].(tree), from)
 		}
 		if spoil := g.spoil.Load(); spoil != nil {
 			(*spoil)(object)

@@ -225,7 +225,7 @@ func TestWebhookFailures(t *testing.T) {
 	g.check("an unknown authority is refused", func(c *Case) {
 		h := c.serve(allow)
 		c.register("validating", h.on("configmaps", tree{"clientConfig": tree{"url": h.server.URL + "/hook/"}}))
-		c.failsCalling(`failed to call webhook: Post "` + h.server.URL + `/hook/?timeout=10s": tls: failed to verify certificate: x509: certificate signed by unknown authority`)
+		c.failsCalling(`failed to call webhook: Post "` + h.server.URL + `/hook?timeout=10s": tls: failed to verify certificate: x509: certificate signed by unknown authority`)
 	})
 	g.check("a webhook that is down fails open or closed", func(c *Case) {
 		h := c.serve(allow)

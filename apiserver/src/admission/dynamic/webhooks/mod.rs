@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use kstore_objects::object::{self, Object};
-use kstore_objects::patch::JsonPatch;
+use kstore_objects::patch::{JsonPatch, JsonPatchError};
 use kstore_objects::status::Status;
 use serde_json::Value;
 
@@ -115,8 +115,9 @@ impl Webhook {
         let object = view.object.as_deref().ok_or_else(|| {
             failed("attempted to modify the object, which is not supported for this operation")
         })?;
-        match patch.apply(object.clone()) {
+        match patch.try_apply(object.clone()) {
             Ok(Value::Object(made)) => view.mutated(made).await,
+            Err(JsonPatchError::Inapplicable(why)) => Err(Box::new(Status::internal(why))),
             _ => Err(Box::new(failed("returned a patch that does not apply"))),
         }
     }
