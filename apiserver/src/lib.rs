@@ -25,3 +25,4 @@ mod outbound;
 mod registry;
 pub mod server;
 pub mod storage;
+mod throttle;

@@ -21,6 +21,7 @@ use crate::managers::Trackers;
 use crate::openapi::Published;
 use crate::registry::{Cache, Converters, EventLeases, Feeds, Registry, Turns, WAITING_SHARES};
 use crate::storage::Storage;
+use crate::throttle::Throttle;
 
 /// What an API server is made of.
 pub struct Parts {
@@ -135,6 +136,7 @@ impl Server {
             admission: Configuration::default(),
             converters: Converters::default(),
             feeds: Feeds::default(),
+            throttle: Throttle::default(),
             turns: Turns::default(),
             trackers: Trackers::default(),
             forms: Cache::default(),

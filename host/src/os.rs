@@ -15,6 +15,20 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use crate::direct::Direct;
 use crate::{Clock, DirectoryLock, Disk, Entry, File, OpenMode, Random, Space};
 
+/// Where systems keep the authorities that they trust; the first file that is there counts.
+pub const SYSTEM_AUTHORITIES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// The certificate authorities that this machine trusts, in PEM.
+#[must_use]
+pub fn system_authorities() -> Option<String> {
+    SYSTEM_AUTHORITIES.iter().find_map(|path| fs::read_to_string(path).ok())
+}
+
 /// The file system of this machine.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct OsDisk;

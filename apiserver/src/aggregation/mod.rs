@@ -123,9 +123,13 @@ impl Aggregator {
 
     /// The backend that answers at a path, if this server does not.
     pub(crate) fn backend_at(&self, path: &str) -> Option<Arc<Backend>> {
-        let path = path.strip_prefix("/openapi/v3").unwrap_or(path);
-        let mut parts = path.strip_prefix("/apis/")?.split('/');
+        let schemas = path.strip_prefix("/openapi/v3");
+        let mut parts = schemas.unwrap_or(path).strip_prefix("/apis/")?.split('/');
         let (group, version) = (parts.next()?, parts.next()?);
+        // A backend that cleans paths would serve something else than what was authorised.
+        if parts.any(|part| schemas.is_some() || matches!(part, "." | "..")) {
+            return None;
+        }
         let known = self.known();
         // With a dot in the version, a request authorised for one group would reach the backend of another.
         if known.backends.is_empty() || version.contains('.') {

@@ -7,16 +7,18 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::Response;
-use http::header::{CONNECTION, CONTENT_LENGTH, LOCATION, TRANSFER_ENCODING, UPGRADE};
+use http::header::{
+    CONNECTION, CONTENT_LENGTH, LOCATION, SEC_WEBSOCKET_PROTOCOL, TRANSFER_ENCODING, UPGRADE,
+};
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Request};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use kstore_objects::status::Status;
 use tokio::io::{AsyncWriteExt as _, copy, split};
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, SemaphorePermit};
 use tokio::time::timeout;
 
 use super::Backend;
@@ -28,6 +30,9 @@ use crate::server::Server;
 
 /// After this time a watch or an upgraded connection is cut.
 pub(crate) const LONGEST: Duration = Duration::from_secs(24 * 3600);
+
+/// So many permits are kept for those who run the cluster.
+const KEPT_BACK: usize = 32;
 
 /// How long the end of an upgraded connection may take.
 const CLOSING: Duration = Duration::from_secs(5);
@@ -63,15 +68,23 @@ pub(crate) async fn forward(
     if !backend.is_available() {
         return Ok(page(503, "service unavailable\n"));
     }
-    let busy = |_| Status::too_many_requests("Too many requests, please try again later.", 1);
-    let _unanswered = backend.unanswered.try_acquire().map_err(busy)?;
-    let connection =
-        Arc::clone(&server.aggregator.connections).try_acquire_owned().map_err(busy)?;
+    let (_unanswered, connection) = permits(server, backend, user).ok_or_else(|| {
+        Status::too_many_requests("Too many requests, please try again later.", 1)
+    })?;
     let target = format!("{}{}", parts.uri.path(), query.encoded());
     let request = Request::builder().method(&parts.method).uri(target).body(body);
     let mut request = request.map_err(|why| Status::bad_request(why.to_string()))?;
-    *request.headers_mut() =
-        end_to_end(&parts.headers, |name| server.front_proxy.headers.is_identity(name));
+    *request.headers_mut() = end_to_end(&parts.headers, |name| {
+        server.front_proxy.headers.is_identity(name)
+            || name.as_str().starts_with("x-forwarded-")
+            || name == "x-real-ip"
+    });
+    remove_bearer_protocol(request.headers_mut());
+    if matches!(parts.method, Method::GET | Method::HEAD) {
+        // Everybody may read discovery, and a body that never ends would hold the permits.
+        *request.body_mut() = Body::empty();
+        request.headers_mut().remove(CONTENT_LENGTH);
+    }
     let wants_upgrade = connection_options(&parts.headers).any(|it| it == UPGRADE);
     let upgrade = parts.extensions.get::<OnUpgrade>().filter(|_| wants_upgrade).cloned();
     if upgrade.is_some() {
@@ -81,6 +94,32 @@ pub(crate) async fn forward(
         Ok(response) => relay(response, upgrade, connection),
         Err(why) => page(503, &format!("error trying to reach service: {why}\n")),
     })
+}
+
+/// The permits to wait for a backend and to have a connection; the last are for those who run the cluster.
+fn permits<'a>(
+    server: &Server,
+    backend: &'a Backend,
+    user: &User,
+) -> Option<(SemaphorePermit<'a>, OwnedSemaphorePermit)> {
+    let connections = Arc::clone(&server.aggregator.connections);
+    let free = connections.available_permits().min(backend.unanswered.available_permits());
+    if free <= KEPT_BACK && !user.runs_cluster() {
+        return None;
+    }
+    backend.unanswered.try_acquire().ok().zip(connections.try_acquire_owned().ok())
+}
+
+/// Browsers send their token as a WebSocket subprotocol.
+fn remove_bearer_protocol(headers: &mut HeaderMap) {
+    let lists =
+        headers.get_all(SEC_WEBSOCKET_PROTOCOL).into_iter().filter_map(|it| it.to_str().ok());
+    let mut protocols: Vec<&str> = lists.flat_map(|list| list.split(',')).map(str::trim).collect();
+    protocols.retain(|name| !name.starts_with("base64url.bearer.authorization.k8s.io."));
+    match HeaderValue::try_from(protocols.join(", ")) {
+        Ok(others) if !others.is_empty() => headers.insert(SEC_WEBSOCKET_PROTOCOL, others),
+        _ => headers.remove(SEC_WEBSOCKET_PROTOCOL),
+    };
 }
 
 fn relay(

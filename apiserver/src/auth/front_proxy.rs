@@ -120,7 +120,8 @@ impl RequestHeaders {
         let mut configured = self.username.iter().chain(&self.uid).chain(&self.group);
         header == "authorization"
             || header.starts_with("impersonate-")
-            || header.starts_with("x-remote-")
+            // CGI and WSGI read an underscore as a hyphen.
+            || header.replace('_', "-").starts_with("x-remote-")
             || configured.any(|name| name.eq_ignore_ascii_case(header))
             || self.extra_key(header).is_some()
     }

@@ -56,6 +56,14 @@ impl User {
         self.groups.iter().any(|own| own == group)
     }
 
+    /// Whether the cluster stands still if they are not heard: nodes, the control plane, administrators.
+    pub(crate) fn runs_cluster(&self) -> bool {
+        self.is_in(MASTERS)
+            || self.is_in("system:nodes")
+            || self.name.starts_with("system:kube-")
+            || self.name.starts_with("system:serviceaccount:kube-system:")
+    }
+
     /// What is known about them under a key.
     #[must_use]
     pub fn extra(&self, key: &str) -> &[String] {

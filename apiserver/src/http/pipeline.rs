@@ -26,7 +26,7 @@ use super::watch::Lasts;
 use crate::aggregation::{Backend, proxy};
 use crate::auth::authentication::{PeerUser, authenticate};
 use crate::auth::lookup::Answer;
-use crate::auth::{self, Attributes, MASTERS, User, impersonation};
+use crate::auth::{self, Attributes, User, impersonation};
 use crate::server::Server;
 use crate::{definitions, discovery};
 
@@ -264,7 +264,7 @@ impl Place {
     /// One of the places; 429 if there is none.
     fn among(server: &Arc<Server>, class: Class, user: &User) -> Answer<Self> {
         let place = Self { server: Arc::clone(server), class };
-        let kept_back = if runs_cluster(user) { 0 } else { KEPT_BACK };
+        let kept_back = if user.runs_cluster() { 0 } else { KEPT_BACK };
         let most = match class {
             Class::Reading => READS - kept_back,
             Class::Writing => WRITES - kept_back,
@@ -285,16 +285,6 @@ impl Place {
             Class::Long => &requests.watching,
         }
     }
-}
-
-/// Whether the cluster stands still if somebody is not heard: nodes, the control plane, administrators.
-fn runs_cluster(user: &User) -> bool {
-    let is_in = |group: &str| user.groups.iter().any(|own| own == group);
-    let begins = |start: &str| user.name.starts_with(start);
-    is_in(MASTERS)
-        || is_in("system:nodes")
-        || begins("system:kube-")
-        || begins("system:serviceaccount:kube-system:")
 }
 
 impl Drop for Place {

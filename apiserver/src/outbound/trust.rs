@@ -59,7 +59,9 @@ impl Trust {
     }
 
     fn roots(&self) -> Result<Option<Arc<Roots>>, String> {
-        static SYSTEM: LazyLock<Arc<Roots>> = LazyLock::new(|| Roots::read(b""));
+        static SYSTEM: LazyLock<Arc<Roots>> = LazyLock::new(|| {
+            Roots::read(kstore_host::os::system_authorities().unwrap_or_default().as_bytes())
+        });
         match self {
             Self::Anybody => Ok(None),
             Self::System => Ok(Some(Arc::clone(&SYSTEM))),

@@ -66,6 +66,7 @@ impl Registry {
             cluster: self,
             configuration: &self.admission,
             left_out: &self.left_out,
+            throttle: &self.throttle,
             kind: call.kind,
             options: call.options,
             warn: &|text| call.warn(text),

@@ -86,6 +86,7 @@ impl Registry {
                 return Err(Box::new(Status::conflict(call.kind.named(), call.name, &why)));
             }
             object::remove(&mut new, &["metadata", "resourceVersion"]);
+            metadata::wipe(&mut new);
             call.kind.default(&mut new);
             match self.create_noted(&own, new).await {
                 // Somebody else was faster: it is there now.

@@ -63,7 +63,7 @@ impl Registry {
         self.prepare_new(call, &mut new);
         let unreserved = kind.has_addresses.then(|| new.clone());
         let mut reserved = self.reserve(call, &mut new, None).await?;
-        check_new(kind, &new)?;
+        self.checked(call, || check_new(kind, &new)).await?;
         kind.warnings(&new, None).into_iter().for_each(|text| call.warn(text));
         self.admit(call, Step::Validate, Some(&mut new), None).await?;
         let key = stored::key(kind, call.namespace, object::name(&new));

@@ -88,11 +88,10 @@ const KEPT_BY_UPDATES: [&str; 5] = [
 
 /// Puts back what an update must not change. (A uid that differs was refused before.)
 pub(crate) fn keep(new: &mut Object, old: &Object) {
-    let old = object::map(old, &["metadata"]).cloned().unwrap_or_default();
     let metadata = object::map_mut(new, &["metadata"]);
     metadata.remove("selfLink");
     for name in KEPT_BY_UPDATES.iter().chain(&["uid", "resourceVersion", "generateName"]) {
-        match old.get(*name) {
+        match object::at(old, &["metadata", name]) {
             Some(value) => {
                 metadata.insert((*name).to_owned(), value.clone());
             }

@@ -54,6 +54,7 @@ use crate::managers::Trackers;
 use crate::storage::{
     ANY, Condition, Freshness, Guarded, History, Storage, StorageError, Stored, WRITER, Written,
 };
+use crate::throttle::Throttle;
 
 pub(crate) use apply::Wish;
 pub(crate) use cache::Cache;
@@ -91,6 +92,7 @@ pub(crate) struct Registry {
     pub(crate) converters: Converters,
     pub(crate) feeds: Feeds,
     pub(crate) turns: Turns,
+    pub(crate) throttle: Throttle,
     pub(crate) trackers: Trackers,
     /// Forms of objects for lists.
     pub(crate) forms: Cache<Bytes>,
@@ -382,6 +384,14 @@ impl Registry {
         match may_wait {
             true => self.large_writes_with_webhooks.acquire_many(shares).await.ok(),
             false => self.large_writes.acquire().await.ok(),
+        }
+    }
+
+    /// Runs the checks of a kind. Those of a custom resource evaluate its rules.
+    async fn checked<T>(&self, call: &Call<'_>, check: impl FnOnce() -> T) -> T {
+        match call.kind.custom() {
+            Some(_) => self.throttle.run(call.namespace, check).await,
+            None => check(),
         }
     }
 

@@ -6,12 +6,11 @@
 
 use tokio::sync::{Mutex, MutexGuard};
 
-/// How many namespaces can have a turn of their own at a time; those beyond share.
-const LANES: usize = 64;
+use crate::throttle::{BUCKETS, bucket};
 
 /// The turns of all namespaces.
 #[derive(Debug)]
-pub(crate) struct Turns([Mutex<()>; LANES]);
+pub(crate) struct Turns([Mutex<()>; BUCKETS]);
 
 impl Default for Turns {
     fn default() -> Self {
@@ -22,9 +21,6 @@ impl Default for Turns {
 impl Turns {
     /// The next turn of a namespace; it lasts until it is dropped.
     pub(super) async fn take(&self, namespace: &str) -> MutexGuard<'_, ()> {
-        let sum = namespace
-            .bytes()
-            .fold(0, |sum: usize, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
-        self.0[sum % LANES].lock().await
+        self.0[bucket(namespace)].lock().await
     }
 }

@@ -143,12 +143,15 @@ impl Registry {
         let kind = call.kind;
         kind.default(&mut new);
         self.note(call, Some(old), &mut new).await;
+        // Mutators pass over objects that are being deleted: a client must not be able to pretend that.
+        metadata::keep(&mut new, old);
         self.admit(call, Step::Mutate, Some(&mut new), Some(old)).await?;
         prepare(kind, part, &mut new, old);
         kind.note_time(&mut new, &metadata::timestamp(self.now()));
         let unreserved = kind.has_addresses.then(|| new.clone());
         let mut reserved = self.reserve(call, &mut new, Some(old)).await?;
-        check_change(kind, part, &new, old)?.into_iter().for_each(|text| call.warn(text));
+        let warnings = self.checked(call, || check_change(kind, part, &new, old)).await?;
+        warnings.into_iter().for_each(|text| call.warn(text));
         self.admit(call, Step::Validate, Some(&mut new), Some(old)).await?;
         let mut write = self.own_write(kind, current, old, &mut new).await?;
         for _ in 0..ATTEMPTS {

@@ -152,6 +152,10 @@ async fn the_backend_hears_who_asks_and_nothing_that_the_client_claims() {
         ("x-remote-group", "forged"),
         ("x-remote-extra-scope", "forged"),
         ("x-who", "forged"),
+        ("x_remote_group", "forged"),
+        ("x-forwarded-for", "192.0.2.9"),
+        ("sec-websocket-protocol", "base64url.bearer.authorization.k8s.io.secret"),
+        ("content-length", "9"),
         ("connection", "x-remote-user"),
     ];
     let (_, head) = available().await.text(&format!("{FISH}/cods?a=b;c"), &headers).await;
@@ -173,6 +177,9 @@ async fn only_what_was_authorised_for_the_backend_s_group_reaches_it() {
     let cluster = available().await;
     assert_eq!(cluster.text(&format!("{FISH}/cods"), &[("impersonate-user", "ann")]).await.0, 403);
     assert_eq!(cluster.text("/apis/example.com/v1.fish/cods", &[]).await.0, 404);
+    for path in [format!("/openapi/v3{FISH}/cods"), format!("{FISH}/cods/%2e%2e/sharks")] {
+        assert_eq!(cluster.text(&path, &[]).await.0, 404, "{path}");
+    }
 }
 
 #[tokio::test]

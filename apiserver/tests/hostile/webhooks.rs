@@ -200,3 +200,16 @@ async fn a_finalizer_can_be_removed_when_the_conversion_webhook_is_gone() {
     bench.must("PATCH", path, &json!({"metadata": {"finalizers": null}})).await;
     assert_eq!(bench.send("GET", path, &json!({})).await.code, 404);
 }
+
+#[tokio::test]
+async fn a_client_cannot_make_a_mutator_believe_that_its_object_is_being_deleted() {
+    let (bench, mut hook) = with_webhook("mutating", "configmaps").await;
+    let forged = json!({"metadata": {"name": "a", "deletionTimestamp": "2030-01-01T00:00:00Z"}});
+    for (method, path) in [("POST", MAPS.to_owned()), ("PUT", format!("{MAPS}/a"))] {
+        hook.during(bench.send(method, &path, &forged), async |call| {
+            assert!(call.review["request"]["object"]["metadata"]["deletionTimestamp"].is_null());
+            call.allow();
+        })
+        .await;
+    }
+}

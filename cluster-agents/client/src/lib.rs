@@ -28,7 +28,7 @@ use kstore_kubernetes_types::{Field, json};
 use tokio::time::timeout;
 
 pub use config::{Config, Credentials};
-pub use tls::{SYSTEM_AUTHORITIES, TrustAnyone, config as tls_config};
+pub use tls::{TrustAnyone, config as tls_config};
 
 /// How long an answer may take. Servers end what takes longer than a minute.
 const ANSWER_MOST: Duration = Duration::from_secs(70);

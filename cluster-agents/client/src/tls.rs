@@ -1,6 +1,5 @@
 //! Whom a client trusts, and how it proves who it is.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -9,15 +8,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore};
 
-use crate::config::{Config, read_text};
-
-/// Where systems keep the authorities that they trust; the first file that is there counts.
-pub const SYSTEM_AUTHORITIES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
+use crate::config::Config;
 
 /// TLS as a configuration asks for it, for whoever speaks to the server by himself.
 ///
@@ -43,9 +34,8 @@ pub fn config(config: &Config) -> Result<ClientConfig, String> {
 }
 
 fn authorities(pem: Option<&str>) -> Result<RootCertStore, String> {
-    let system = || SYSTEM_AUTHORITIES.iter().find_map(|path| read_text(Path::new(path)).ok());
     let mut roots = RootCertStore::empty();
-    match pem.map(str::to_owned).or_else(system) {
+    match pem.map(str::to_owned).or_else(kstore_host::os::system_authorities) {
         // Whoever asks for plain HTTP needs none.
         None => {}
         Some(pem) => {

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use kstore_host::os::OsDisk;
-use kstore_kubernetes_client::{SYSTEM_AUTHORITIES, TrustAnyone};
+use kstore_host::os::SYSTEM_AUTHORITIES;
+use kstore_kubernetes_client::TrustAnyone;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 use super::failure::Failure;

@@ -15,9 +15,8 @@ use kstore_apiserver::auth::front_proxy::RequestHeaders;
 use kstore_apiserver::server::{Authorisation, Rules};
 use kstore_apiserver::storage::etcd::{EtcdSettings, EtcdStorage, Identity};
 use kstore_host::Disk;
-use kstore_host::os::{OsClock, OsDisk, OsRandom};
+use kstore_host::os::{OsClock, OsDisk, OsRandom, SYSTEM_AUTHORITIES};
 use kstore_kinds::Choice;
-use kstore_kubernetes_client::SYSTEM_AUTHORITIES;
 use tracing::level_filters::LevelFilter;
 
 use super::agents::stopped;

@@ -40,7 +40,10 @@ impl Conditions {
         if self.programs.is_empty() {
             return Ok(true);
         }
-        yield_before_evaluation().await;
+        view.evaluate(|| self.evaluate(view, params)).await
+    }
+
+    fn evaluate(&self, view: &View<'_>, params: Option<&Object>) -> Result<bool, String> {
         let mut attributes = view.attributes();
         // Upstream shows conditions the resource as it was requested, not as it was matched.
         attributes["resource"] = attributes["requestResource"].clone();
@@ -59,13 +62,14 @@ impl Conditions {
     }
 }
 
-/// Each evaluation has a budget, but a request may meet any number of them. Between two, other requests get their turn
-/// and this one's deadline can end it.
-pub(super) async fn yield_before_evaluation() {
-    tokio::task::yield_now().await;
-}
-
 impl View<'_> {
+    /// Runs an evaluation. Each has a budget, but a request may meet any number of them: between two, other requests
+    /// get their turn and this one's deadline can end it.
+    pub(super) async fn evaluate<T>(&self, evaluation: impl FnOnce() -> T) -> T {
+        tokio::task::yield_now().await;
+        self.context.throttle.run(self.request.namespace, evaluation).await
+    }
+
     /// What expressions see of the request, given its [`View::attributes`].
     pub(super) fn inputs<'a>(&'a self, attributes: &'a Object) -> Inputs<'a> {
         Inputs {

@@ -5,7 +5,8 @@
 //!   validate   built-in plugins ─► policies ─► webhooks, all at once
 //! ```
 //!
-//! Invariant: the objects that configure admission pass neither webhooks nor policies, so a broken one can be removed.
+//! Invariant: no webhook sees the objects that configure admission, and no policy sees policies or bindings, so a
+//! broken one can be removed.
 //! Invariant: nothing is admitted before the configuration has been read.
 
 mod conditions;
@@ -26,6 +27,7 @@ use super::{Request, mutate_without, validate_built_in};
 use crate::auth::lookup::{Answer, AnswerFuture, Lookup};
 use crate::auth::{Attributes, Decision, User};
 use crate::managers::Tracked;
+use crate::throttle::Throttle;
 
 use configuration::Snapshot;
 pub(crate) use configuration::{Configuration, GROUP, RESOURCES};
@@ -60,6 +62,7 @@ pub(crate) trait Cluster: Lookup {
 pub(crate) struct Context<'a> {
     pub(crate) cluster: &'a dyn Cluster,
     pub(crate) configuration: &'a Configuration,
+    pub(crate) throttle: &'a Throttle,
     /// The plugins that the operator left out.
     pub(crate) left_out: &'a [String],
     /// The resource in the version of the request.
@@ -75,9 +78,13 @@ impl Context<'_> {
         !self.left_out.iter().any(|name| name == plugin)
     }
 
+    fn configures_admission(&self) -> bool {
+        self.kind.group == GROUP && self.kind.custom().is_none()
+    }
+
     /// The configuration that a request is subject to; `None` if it is exempt or nothing is configured.
     async fn snapshot(&self, request: &Request<'_>) -> Answer<Option<Arc<Snapshot>>> {
-        if request.group == GROUP && self.kind.custom().is_none() {
+        if self.configures_admission() && !request.resource.ends_with("webhookconfigurations") {
             return Ok(None);
         }
         let snapshot = self.configuration.snapshot().await;
@@ -119,7 +126,7 @@ impl Rounds {
         if context.has("MutatingAdmissionPolicy") {
             policies::mutate(request, context, &snapshot.mutating, &mut self.policies).await?;
         }
-        if context.has("MutatingAdmissionWebhook") {
+        if context.has("MutatingAdmissionWebhook") && !context.configures_admission() {
             webhooks::mutate(request, context, snapshot, &mut self.webhooks).await?;
         }
         Ok(())
@@ -152,7 +159,7 @@ pub(crate) async fn validate(request: &Request<'_>, context: Context<'_>) -> Ans
     if context.has("ValidatingAdmissionPolicy") {
         Box::pin(policies::validate(request, context, &snapshot.validating)).await?;
     }
-    if context.has("ValidatingAdmissionWebhook") {
+    if context.has("ValidatingAdmissionWebhook") && !context.configures_admission() {
         Box::pin(webhooks::validate(request, context, &snapshot)).await?;
     }
     Ok(())

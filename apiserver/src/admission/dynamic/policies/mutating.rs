@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use super::{Binding, MOST_REPORTED, Match, Misconfigured, PolicySet, namespace_of};
 use crate::admission::Request;
-use crate::admission::dynamic::conditions::yield_before_evaluation;
 use crate::admission::dynamic::view::View;
 use crate::admission::dynamic::{Context, Reinvocation};
 use crate::auth::lookup::Answer;
@@ -150,11 +149,13 @@ impl Round<'_> {
             return Ok(());
         }
         for mutation in &policy.mutations {
-            yield_before_evaluation().await;
             let view = View::of(request, self.context, Arc::clone(&matched.kind)).await?;
             let (attributes, namespace) = (view.attributes(), self.namespace.as_deref());
-            let inputs = Inputs { params, namespace, ..view.inputs(&attributes) };
-            let new = match mutation.apply(&policy.environment, inputs, &view) {
+            let apply = || {
+                let inputs = Inputs { params, namespace, ..view.inputs(&attributes) };
+                mutation.apply(&policy.environment, inputs, &view)
+            };
+            let new = match view.evaluate(apply).await {
                 Ok(Some(made)) => view.mutated(made).await?,
                 Ok(None) => continue,
                 Err(Fatal(status)) => return Err(status),

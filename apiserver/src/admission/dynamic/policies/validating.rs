@@ -9,7 +9,6 @@ use serde_json::Value;
 use super::{Binding, MOST_REPORTED, Match, Misconfigured, Policy, PolicySet, namespace_of};
 use crate::admission::Request;
 use crate::admission::dynamic::Context;
-use crate::admission::dynamic::conditions::yield_before_evaluation;
 use crate::admission::dynamic::view::View;
 use crate::auth::lookup::Answer;
 
@@ -148,11 +147,14 @@ impl Verdict {
                 Ok(false) => {}
                 Err(why) => self.act(binding, policy.failure(why)),
                 Ok(true) => {
-                    yield_before_evaluation().await;
-                    let inputs = Inputs { params, namespace, ..view.inputs(&attributes) };
-                    self.act(binding, policy.violations(inputs));
+                    let both = || {
+                        let inputs = Inputs { params, namespace, ..view.inputs(&attributes) };
+                        (policy.violations(inputs), policy.annotation_failure(inputs))
+                    };
+                    let (violations, annotation_failure) = view.evaluate(both).await;
+                    self.act(binding, violations);
                     // This denies whatever the binding's actions are.
-                    if let Some(failure) = policy.annotation_failure(inputs) {
+                    if let Some(failure) = annotation_failure {
                         self.deny(&described(binding), failure);
                     }
                 }
