@@ -146,7 +146,7 @@ impl Configuration {
         kind: &Kind,
         namespace: &str,
     ) -> bool {
-        let snapshot = Arc::clone(&self.0.borrow().snapshot);
+        let snapshot = Arc::clone(&self.state.borrow().snapshot);
         if kind.group == GROUP || snapshot.is_empty() {
             return false;
         }
