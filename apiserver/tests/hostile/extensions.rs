@@ -3,6 +3,8 @@
 //! No case may panic, take long or take much memory, and whatever was stored can be read again.
 //! `FUZZ_SEED` repeats a run, and `FUZZ_INPUTS` sets the number of cases in each test.
 
+#![expect(clippy::print_stdout, reason = "the seed repeats a run, and the tally sums it up")]
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
