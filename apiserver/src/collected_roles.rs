@@ -9,7 +9,7 @@
 //!
 //! Upstream has a controller for this; here the server does it, which follows these roles anyway.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kstore_objects::object::{self, Object};
@@ -18,8 +18,7 @@ use tokio::time::sleep;
 
 use crate::auth::lookup::{Answer, Lookup};
 use crate::auth::rbac::stale_aggregate;
-use crate::auth::{MASTERS, User};
-use crate::registry::{Call, DryRun, Noted, Part};
+use crate::registry::{Call, Part};
 use crate::server::Server;
 
 /// How long changes are gathered, and how long a failure is left alone.
@@ -44,25 +43,12 @@ async fn collect(server: &Server) -> Answer<()> {
     let Some(kind) = kind else { return Ok(()) };
     let stored = Lookup::list(server.registry.as_ref(), kind.named(), "").await?;
     let mut roles: Vec<Object> = stored.iter().map(|role| role.as_ref().clone()).collect();
-    let user = User { groups: vec![MASTERS.to_owned()], ..User::default() };
     // One after the other, each with what the ones before have come to: roles that collect each
     // other's rules would swap them for ever otherwise.
     for place in 0..roles.len() {
         let Some(rules) = stale_aggregate(&roles[place], &roles) else { continue };
         let name = object::name(&roles[place]).to_owned();
-        let warnings = Mutex::default();
-        let call = Call {
-            user: &user,
-            kind,
-            subresource: "",
-            is_admitted: false,
-            namespace: "",
-            name: &name,
-            dry_run: DryRun::No,
-            warnings: &warnings,
-            options: None,
-            noted: Noted::Nobody,
-        };
+        let call = Call::of_server(kind, "", &name);
         let changed = server.registry.change(&call, Part::Main, |old| {
             let mut new = old.clone();
             // Whoever stopped collecting meanwhile keeps what it has.

@@ -28,9 +28,8 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::auth::lookup::Answer;
-use crate::auth::{MASTERS, User};
 use crate::registry::stored::{self, DEFINITIONS, definition_key};
-use crate::registry::{Call, DryRun, Noted, Part, failure};
+use crate::registry::{Call, Noted, Part, failure};
 use crate::server::Server;
 use crate::storage::{Freshness, ListQuery, StorageError, WatchItem};
 
@@ -284,23 +283,10 @@ async fn change(
     let catalogue = server.registry.catalogue();
     let kind = catalogue.preferred(GROUP, RESOURCE);
     let kind = kind.ok_or_else(|| Status::internal("there are no definitions"))?;
-    let user = User {
-        name: "system:apiserver".to_owned(),
-        groups: vec![MASTERS.to_owned()],
-        ..User::default()
-    };
-    let warnings = std::sync::Mutex::default();
     let call = Call {
-        user: &user,
-        kind,
         subresource: if part == Part::Status { "status" } else { "" },
-        is_admitted: false,
-        namespace: "",
-        name,
-        dry_run: DryRun::No,
-        warnings: &warnings,
-        options: None,
         noted: Noted::Manager("kube-apiserver"),
+        ..Call::of_server(kind, "", name)
     };
     let changed = server.registry.change(&call, part, |old| {
         let mut new = old.clone();

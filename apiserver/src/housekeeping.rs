@@ -11,6 +11,7 @@
 //!              nobody is forgotten
 //! ```
 
+mod policy_status;
 mod service;
 
 use std::collections::BTreeSet;
@@ -93,7 +94,7 @@ async fn keep(server: Arc<Server>) {
     drop(has_tried.await);
     server.ready.store(true, Ordering::Release);
     tasks.spawn(service::keep(Arc::clone(&server)));
-    tasks.spawn(dynamic::policy_status::run(Arc::clone(&server.registry)));
+    tasks.spawn(policy_status::run(Arc::clone(&server.registry)));
     tasks.spawn(compact(Arc::clone(&server)));
     tasks.spawn(forget_unused(Arc::clone(&server)));
     tasks.spawn(collected_roles::run(Arc::clone(&server)));

@@ -2,7 +2,7 @@
 //!
 //! One evaluation is bounded by its cost budget, to about a second, but a client may send hundreds at once. So the
 //! time of each is measured. After a slow one, evaluations for that namespace run one at a time for a while, in turn
-//! with those of other slow namespaces. The others never wait.
+//! with those of other slow namespaces. Other namespaces wait only if they share its bucket.
 
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const SLOW: Duration = Duration::from_millis(25);
 /// How long its namespace is throttled then.
 const THROTTLED: Duration = Duration::from_secs(2);
 
-/// How many namespaces are told apart; those beyond share.
+/// Namespaces are hashed into so many buckets.
 pub(crate) const BUCKETS: usize = 64;
 
 /// The bucket of a namespace.

@@ -10,25 +10,24 @@
 //! Invariant: a server repeats a verdict at most once in [`REPEAT`], so servers that disagree write slowly.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::future::select_ok;
 use kstore_kinds::api_service;
-use kstore_objects::object::{self, Object, objects};
+use kstore_objects::object::{self, objects};
 use kstore_objects::status::Resource;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use super::backend::Findings;
 use super::{Backend, documents};
 use crate::auth::lookup::{Answer, Lookup, core};
-use crate::auth::{MASTERS, User};
-use crate::outbound::{SERVICE_LABEL, SLICES};
-use crate::registry::{Call, DryRun, Noted, Part, failure, metadata, stored};
+use crate::outbound::{SERVICE_LABEL, SLICES, ready_endpoints};
+use crate::registry::{Call, Noted, Part, failure, metadata, stored};
 use crate::server::Server;
 use crate::storage::WatchItem;
 
@@ -145,19 +144,12 @@ async fn service_fault(lookup: &dyn Lookup, backend: &Backend) -> Answer<Option<
     if slices.is_empty() {
         return fault("EndpointsNotFound", format!("cannot find endpointslices for {shown}"));
     }
-    if !slices.iter().any(|slice| is_ready_at(slice, port)) {
+    if slices.iter().all(|slice| ready_endpoints(slice, port).is_empty()) {
         let message =
             format!("endpointslices for {shown} have no addresses with port name {port:?}");
         return fault("MissingEndpoints", message);
     }
     Ok(None)
-}
-
-fn is_ready_at(slice: &Object, port: &str) -> bool {
-    let is_ready = |one| object::at(one, &["conditions", "ready"]) != Some(&Value::Bool(false));
-    let is_port =
-        |one| object::text(one, &["name"]) == port && object::number(one, &["port"]).is_some();
-    objects(slice, &["endpoints"]).any(is_ready) && objects(slice, &["ports"]).any(is_port)
 }
 
 async fn discover(server: &Server, backend: &Backend) -> Result<Option<Bytes>, String> {
@@ -177,23 +169,8 @@ async fn write(
     let catalogue = server.registry.catalogue();
     let kind = catalogue.preferred(api_service::GROUP, api_service::RESOURCE);
     let Some(kind) = kind else { return Ok(()) };
-    let user = User {
-        name: "system:apiserver".to_owned(),
-        groups: vec![MASTERS.to_owned()],
-        ..User::default()
-    };
-    let call = Call {
-        user: &user,
-        kind,
-        subresource: "status",
-        is_admitted: false,
-        namespace: "",
-        name: &backend.name,
-        dry_run: DryRun::No,
-        warnings: &Mutex::default(),
-        options: None,
-        noted: Noted::Manager("kube-apiserver"),
-    };
+    let noted = Noted::Manager("kube-apiserver");
+    let call = Call { subresource: "status", noted, ..Call::of_server(kind, "", &backend.name) };
     let condition = json!({
         "type": "Available", "status": if *reason == PASSED { "True" } else { "False" },
         "lastTransitionTime": metadata::timestamp(server.registry.now()),

@@ -11,8 +11,7 @@ use tokio::time::sleep;
 use super::accept::note;
 use super::change;
 use crate::auth::lookup::Answer;
-use crate::auth::{MASTERS, User};
-use crate::registry::{Call, DeleteOptions, DryRun, Noted, Part, failure, metadata, stored};
+use crate::registry::{Call, DeleteOptions, Part, failure, metadata, stored};
 use crate::server::Server;
 use crate::storage::{Content, Freshness, ListQuery, Stored};
 
@@ -102,26 +101,13 @@ async fn empty(server: &Server, kind: &Arc<Kind>) -> Answer<usize> {
 }
 
 async fn delete(server: &Server, kind: &Arc<Kind>, prefix: &str, items: &[Stored]) -> Answer<()> {
-    let user = User { groups: vec![MASTERS.to_owned()], ..User::default() };
-    let warnings = std::sync::Mutex::default();
     let mut fault = None;
     for item in items {
         let key = String::from_utf8_lossy(&item.key);
         let own = key.strip_prefix(prefix).unwrap_or_default();
         let (namespace, name) = own.split_once('/').unwrap_or(("", own));
-        let call = Call {
-            user: &user,
-            kind,
-            subresource: "",
-            // As upstream: an operator that has been removed cannot hold this up by its webhooks.
-            is_admitted: true,
-            namespace,
-            name,
-            dry_run: DryRun::No,
-            warnings: &warnings,
-            options: None,
-            noted: Noted::Nobody,
-        };
+        // As upstream: an operator that has been removed cannot hold this up by its webhooks.
+        let call = Call { is_admitted: true, ..Call::of_server(kind, namespace, name) };
         match server.registry.delete(&call, &DeleteOptions::default()).await {
             // The others go all the same.
             Err(status) if status.code != 404 => fault = fault.or(Some(status)),

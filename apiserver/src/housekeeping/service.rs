@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,9 +19,8 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::auth::lookup::Answer;
-use crate::auth::{MASTERS, User};
 use crate::registry::stored::{behind, encode};
-use crate::registry::{Call, DryRun, Noted, Part, failure, object_of};
+use crate::registry::{Call, Part, failure, object_of};
 use crate::server::Server;
 use crate::storage::{Freshness, Guarded, ListQuery, Written};
 
@@ -172,20 +171,7 @@ impl Server {
         else {
             return Ok(());
         };
-        let user = User { groups: vec![MASTERS.to_owned()], ..User::default() };
-        let warnings = Mutex::default();
-        let call = Call {
-            user: &user,
-            kind,
-            subresource: "",
-            is_admitted: false,
-            namespace: "default",
-            name: "kubernetes",
-            dry_run: DryRun::No,
-            warnings: &warnings,
-            options: None,
-            noted: Noted::Nobody,
-        };
+        let call = Call::of_server(kind, "default", "kubernetes");
         let changed = self.registry.change(&call, Part::Main, |old| {
             let mut new = old.clone();
             for name in own {

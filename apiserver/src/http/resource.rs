@@ -87,7 +87,7 @@ impl Incoming<'_> {
             namespace: if kind.is_namespaced() { &self.info.namespace } else { "" },
             name: &self.info.name,
             dry_run: options::dry_run(self.query)?,
-            warnings: &self.warnings,
+            warnings: Some(&self.warnings),
             options: None,
             noted: Noted::Manager(&self.manager),
         })

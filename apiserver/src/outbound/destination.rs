@@ -87,7 +87,7 @@ impl Service {
         let slices = lookup.list(SLICES, namespace).await.map_err(|status| status.message)?;
         let own = slices.iter().filter(|slice| object::text(slice, &SERVICE_LABEL) == name);
         let mut all: Vec<_> =
-            own.flat_map(|slice| ready(slice, object::text(served, &["name"]))).collect();
+            own.flat_map(|slice| ready_endpoints(slice, object::text(served, &["name"]))).collect();
         // A service of two families is reached by its first.
         let cluster_ip = socket(spec("clusterIP"), *port);
         all.retain(|one| cluster_ip.is_none_or(|first| first.is_ipv4() == one.is_ipv4()));
@@ -98,7 +98,7 @@ impl Service {
 }
 
 /// The ready endpoints of a slice at the port of a name.
-fn ready(slice: &Object, port: &str) -> Vec<SocketAddr> {
+pub(crate) fn ready_endpoints(slice: &Object, port: &str) -> Vec<SocketAddr> {
     let named = objects(slice, &["ports"]).find(|one| object::text(one, &["name"]) == port);
     let Some(port) = named.and_then(|one| object::number(one, &["port"])) else {
         return Vec::new();

@@ -27,7 +27,7 @@ use kstore_pki::Pair;
 use crate::auth::lookup::Lookup;
 
 use connect::Connector;
-pub(crate) use destination::{Destination, SERVICE_LABEL, SLICES};
+pub(crate) use destination::{Destination, SERVICE_LABEL, SLICES, ready_endpoints};
 pub(crate) use trust::Trust;
 
 /// How long an idle connection is kept. Servers close theirs after 5 to 90 seconds, and a request that is sent at

@@ -167,7 +167,9 @@ impl Bench {
 
     /// Goes on once a path answers with a code.
     pub(crate) async fn until(&self, path: &str, code: u16) {
+        let begun = tokio::time::Instant::now();
         while self.send("GET", path, &json!({})).await.code != code {
+            assert!(begun.elapsed().as_secs() < 120, "{path} never answers {code}");
             tokio::task::yield_now().await;
         }
     }

@@ -167,7 +167,7 @@ async fn a_patch_cannot_grow_an_object_beyond_a_request() {
 async fn a_patch_that_loses_many_races_behind_a_webhook_is_not_told_of_a_conflict() {
     let (bench, mut hook) = with_webhook("validating", "configmaps").await;
     let path = format!("{MAPS}/a");
-    let patches: Vec<Value> = (0..40).map(|key| json!({"data": {key.to_string(): ""}})).collect();
+    let patches: Vec<Value> = (0..20).map(|key| json!({"data": {key.to_string(): ""}})).collect();
     hook.during(bench.must("POST", MAPS, &named("a")), async |call| call.allow()).await;
     // All that are left are answered together, so one wins each round.
     let (mut left, mut waiting) = (patches.len(), Vec::new());

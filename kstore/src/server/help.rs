@@ -116,7 +116,7 @@ When it is ready it says what to type next. Ctrl-C ends it; the next start finds
   --data-dir DIR                     where everything lies (kstore.data)
   --in-memory                        for tests: keeps the data in memory, and loses them when it ends;
                                      DIR gets only certificates and kubeconfigs
-  --secure-port PORT                 where kubectl is served (6443)
+  --secure-port PORT                 where kubectl is served; 0 takes a free port (6443)
   --bind-address IP                  on this address (127.0.0.1)
   --apiserver-names NAME,...         more names that the server's certificate is good for
   --kubeconfig FILE                  where the administrator's kubeconfig is written

@@ -3,8 +3,6 @@
 //! ```text
 //!   definition ─► checked here ─► its names are accepted ─► established ─► served as a kind ([`crate::custom`])
 //! ```
-//!
-//! No webhook converts objects yet; whoever asks for that is told so.
 
 mod approval;
 mod defaults;

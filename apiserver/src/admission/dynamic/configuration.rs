@@ -20,7 +20,7 @@ const MUTATING_WEBHOOKS: &str = "mutatingwebhookconfigurations";
 const VALIDATING_WEBHOOKS: &str = "validatingwebhookconfigurations";
 pub(super) const MUTATING_POLICIES: &str = "mutatingadmissionpolicies";
 pub(super) const MUTATING_BINDINGS: &str = "mutatingadmissionpolicybindings";
-pub(super) const VALIDATING_POLICIES: &str = "validatingadmissionpolicies";
+pub(crate) const VALIDATING_POLICIES: &str = "validatingadmissionpolicies";
 pub(super) const VALIDATING_BINDINGS: &str = "validatingadmissionpolicybindings";
 
 /// The resources that are followed.
@@ -81,7 +81,7 @@ struct State {
 pub(crate) struct Configuration {
     state: watch::Sender<State>,
     /// Notified when a validating policy has changed.
-    pub(super) type_check_due: Notify,
+    pub(crate) type_check_due: Notify,
 }
 
 impl Configuration {

@@ -30,8 +30,8 @@ use crate::managers::Tracked;
 use crate::throttle::Throttle;
 
 use configuration::Snapshot;
-pub(crate) use configuration::{Configuration, GROUP, RESOURCES};
-pub(crate) use policies::status as policy_status;
+pub(crate) use configuration::{Configuration, GROUP, RESOURCES, VALIDATING_POLICIES};
+pub(crate) use policies::type_check;
 use reinvocation::Reinvocation;
 
 /// What dynamic admission needs of the registry.

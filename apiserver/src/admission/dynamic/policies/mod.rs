@@ -11,8 +11,7 @@
 mod access;
 mod mutating;
 mod params;
-pub(crate) mod status;
-mod type_check;
+pub(crate) mod type_check;
 mod validating;
 
 use std::sync::Arc;

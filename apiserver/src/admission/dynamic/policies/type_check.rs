@@ -17,7 +17,7 @@ const MOST_WARNINGS: usize = 32;
 const LONGEST_WARNING: usize = 8192;
 
 /// The `expressionWarnings` of a policy.
-pub(super) fn warnings(policy: &Object, catalogue: &Catalogue) -> Vec<Value> {
+pub(crate) fn warnings(policy: &Object, catalogue: &Catalogue) -> Vec<Value> {
     let params = ParamKind::of(policy).map(|kind| shape_of(&*kind.resolve(catalogue).ok()?));
     let mut environments = Vec::new();
     for kind in named_kinds(policy, catalogue) {

@@ -3,7 +3,7 @@
 //! Upstream's controller manager does the same. Both write only while `observedGeneration` is behind, so neither
 //! overwrites the other again and again, and neither do several API servers.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kstore_kinds::Kind;
@@ -13,12 +13,9 @@ use serde_json::json;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::type_check;
-use crate::admission::dynamic::GROUP;
-use crate::admission::dynamic::configuration::VALIDATING_POLICIES;
+use crate::admission::dynamic::{GROUP, VALIDATING_POLICIES, type_check};
 use crate::auth::lookup::{Answer, Lookup};
-use crate::auth::{MASTERS, User};
-use crate::registry::{Call, DryRun, Noted, Part, Registry};
+use crate::registry::{Call, Noted, Part, Registry};
 
 /// How long changes are gathered between two passes.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -66,23 +63,9 @@ async fn check(registry: &Registry, kind: &Arc<Kind>, policy: Arc<Object>) -> An
     let warnings = warnings.map_err(Status::internal)?;
     let result =
         if warnings.is_empty() { json!({}) } else { json!({"expressionWarnings": warnings}) };
-    let user = User {
-        name: "system:apiserver".to_owned(),
-        groups: vec![MASTERS.to_owned()],
-        ..User::default()
-    };
-    let call = Call {
-        user: &user,
-        kind,
-        subresource: "status",
-        is_admitted: false,
-        namespace: "",
-        name: object::name(&policy),
-        dry_run: DryRun::No,
-        warnings: &Mutex::default(),
-        options: None,
-        noted: Noted::Manager("validatingadmissionpolicy-status"),
-    };
+    let noted = Noted::Manager("validatingadmissionpolicy-status");
+    let call =
+        Call { subresource: "status", noted, ..Call::of_server(kind, "", object::name(&policy)) };
     let changed = registry.change(&call, Part::Status, |old| {
         let mut new = old.clone();
         if object::uid(old) == object::uid(&policy) && unchecked_generation(old) == Some(generation)
