@@ -73,11 +73,14 @@ fn address(text: &str) -> Result<IpAddr, Failure> {
     Err(Failure::new(why))
 }
 
-/// Why a text is no address, in Go's words; those for IPv6 are not told apart.
+/// Why a text is no address, in Go's words; most of those for IPv6 are not told apart.
 fn fault(text: &str) -> String {
     let separator = text.find(['.', ':', '%']).map(|at| &text[at..=at]);
     if separator == Some("%") {
         return "missing IPv6 address".to_owned();
+    }
+    if separator == Some(":") && text.bytes().take_while(u8::is_ascii_hexdigit).count() > 4 {
+        return format!("each group must have 4 or less digits (at {})", quote(text));
     }
     if separator != Some(".") {
         return "unable to parse IP".to_owned();

@@ -38,6 +38,8 @@ impl Url {
         };
         let (host, path) = match rest.strip_prefix("//") {
             Some(rest) => rest.split_at(rest.find('/').unwrap_or(rest.len())),
+            // What follows the scheme in `mailto:ada` is no path.
+            None if !scheme.is_empty() && !rest.starts_with('/') => ("", ""),
             None => ("", rest),
         };
         let host = host.rsplit_once('@').map_or(host, |(_, host)| host);
@@ -99,14 +101,35 @@ fn unescaped(text: &str) -> Option<String> {
     Some(String::from_utf8_lossy(&made).into_owned())
 }
 
+/// A path as it was written if that is a valid encoding, or else encoded anew.
+fn escaped_path(path: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~$&+,/:;=@".contains(&byte);
+    if path.bytes().all(|byte| is_plain(byte) || b"!'()*[]%".contains(&byte)) {
+        return path.to_owned();
+    }
+    let decoded = unescaped(&path.replace('+', "%2B")).unwrap_or_default();
+    let encode =
+        |byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    decoded.bytes().map(encode).collect()
+}
+
 pub(super) fn call<'a>(name: &str, url: &Url) -> Found<'a> {
     Ok(match name {
         "getScheme" => Value::text(&url.scheme),
         "getHost" => Value::text(&url.host),
         "getHostname" => Value::text(url.host_and_port().0),
         "getPort" => Value::text(url.host_and_port().1),
-        "getEscapedPath" => Value::text(&url.path),
+        "getEscapedPath" => Value::text(&escaped_path(&url.path)),
         "getQuery" => url.queries(),
         _ => return Err(Failure::no_overload()),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_path_with_spaces_is_escaped_and_one_that_is_escaped_stays() {
+        assert_eq!(super::escaped_path("/a b+%41/"), "/a%20b+A/");
+        assert_eq!(super::escaped_path("/a%2Fb(c)"), "/a%2Fb(c)");
+    }
 }
