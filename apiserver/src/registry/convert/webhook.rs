@@ -10,6 +10,7 @@ use kstore_kinds::custom::Definition;
 use kstore_kinds::meta;
 use kstore_objects::field::{FieldErrors, Path};
 use kstore_objects::object::{self, Object};
+use kstore_objects::schema::json::{MAX_DEPTH, height};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -103,6 +104,9 @@ impl Converter {
             let at_index = |why| format!("returned invalid object at index {index}: {why}");
             let mut new: Object =
                 serde_json::from_str(text.get()).map_err(|why| at_index(unreadable(&why)))?;
+            if new.values().any(|member| height(member) >= MAX_DEPTH) {
+                return Err(at_index("it is nested deeper than a request may be".to_owned()));
+            }
             check_kind(&new, object, api_version).map_err(at_index)?;
             check_same(&new, object).map_err(|why| format!("returned invalid object: {why}"))?;
             restore_metadata(&mut new, object)
