@@ -43,7 +43,7 @@ T
 plain='[.items[]? // . | del(.metadata.uid, .metadata.resourceVersion, .metadata.creationTimestamp, .spec.clusterIP, .spec.clusterIPs)
   | del(.metadata.managedFields[]?.time, .status.conditions[]?.lastTransitionTime)
   | .metadata.managedFields |= map(select(.subresource == null and .manager != "kube-controller-manager"))
-  | if .kind == "CustomResourceDefinition" then . else del(.status) end]
+  | if .kind == "CustomResourceDefinition" then .status.conditions |= (. // [] | sort_by(.type)) else del(.status) end]
   | sort_by(.kind, .metadata.name)[]'
 
 apply() { # apply NAME WAY FILES... with the flags of the way in $flags
