@@ -119,7 +119,7 @@ pub(super) fn call<'a>(name: &str, url: &Url) -> Found<'a> {
         "getHost" => Value::text(&url.host),
         "getHostname" => Value::text(url.host_and_port().0),
         "getPort" => Value::text(url.host_and_port().1),
-        "getEscapedPath" => Value::text(&escaped_path(&url.path)),
+        "getEscapedPath" => Value::text(escaped_path(&url.path)),
         "getQuery" => url.queries(),
         _ => return Err(Failure::no_overload()),
     })
