@@ -52,7 +52,7 @@ spec:
     schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
 Y
 widget() { # widget NAME SPEC
-  echo "{apiVersion: $domain/v1, kind: Widget, metadata: {name: $1}, spec: $2}"
+  printf -- '---\n%s\n' "{apiVersion: $domain/v1, kind: Widget, metadata: {name: $1}, spec: $2}"
 }
 
 fails "nothing before the definition" "error: the server doesn't have a resource type \"widgets\"" -- get widgets

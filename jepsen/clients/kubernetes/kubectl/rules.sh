@@ -43,7 +43,7 @@ good="$(
 Y
 )"
 ruled() { # ruled NAME SPEC
-  echo "{apiVersion: $domain/v1, kind: Ruled, metadata: {name: $1}, spec: $2}"
+  printf -- '---\n%s\n' "{apiVersion: $domain/v1, kind: Ruled, metadata: {name: $1}, spec: $2}"
 }
 
 refused() { # refused RULE TEXT
