@@ -2,8 +2,10 @@
 
 mod node;
 mod pod;
+mod resource_claim;
 mod service;
 mod status;
+mod volume;
 
 use std::collections::BTreeMap;
 
@@ -16,12 +18,22 @@ pub use pod::{
     NodeSelectorTerm, Pod, PodReadinessGate, PodSchedulingGate, PodSpec, PodTemplateSpec,
     PreferredSchedulingTerm, ResourceRequirements, Toleration,
 };
+pub use resource_claim::{
+    ContainerExtendedResourceRequest, PodExtendedResourceClaimStatus, PodResourceClaim,
+    PodResourceClaimStatus,
+};
 pub use service::{
     EndpointAddress, EndpointPort, EndpointSubset, Endpoints, Service, ServicePort, ServiceSpec,
 };
 pub use status::{
     ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStatus, HostIP,
     PodCondition, PodIP, PodStatus,
+};
+pub use volume::{
+    AttachedVolume, CSIPersistentVolumeSource, EphemeralVolumeSource, ModifyVolumeStatus,
+    PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimSpec,
+    PersistentVolumeClaimStatus, PersistentVolumeClaimTemplate, PersistentVolumeClaimVolumeSource,
+    PersistentVolumeSpec, PersistentVolumeStatus, Volume, VolumeNodeAffinity,
 };
 
 use crate::meta::{Quantity, Time};
@@ -43,18 +55,6 @@ object! {
         binary_data: Option<BTreeMap<String, String>> = "binaryData",
     }
 
-    /// Storage that pods of a namespace ask for.
-    PersistentVolumeClaim in "" "v1", "persistentvolumeclaims" {
-        spec: Option<PersistentVolumeClaimSpec> = "spec",
-        status: Option<PersistentVolumeClaimStatus> = "status",
-    }
-
-    /// A piece of storage.
-    PersistentVolume in "" "v1", "persistentvolumes" {
-        spec: Option<PersistentVolumeSpec> = "spec",
-        status: Option<PersistentVolumeStatus> = "status",
-    }
-
     /// How much a namespace may use.
     ResourceQuota in "" "v1", "resourcequotas" {
         spec: Option<ResourceQuotaSpec> = "spec",
@@ -63,33 +63,6 @@ object! {
 }
 
 record! {
-    /// What is asked for.
-    PersistentVolumeClaimSpec {
-        volume_attributes_class_name: Option<String> = "volumeAttributesClassName",
-    }
-
-    /// What was given.
-    PersistentVolumeClaimStatus {
-        current_volume_attributes_class_name: Option<String> = "currentVolumeAttributesClassName",
-        modify_volume_status: Option<ModifyVolumeStatus> = "modifyVolumeStatus",
-    }
-
-    /// The class that a volume is on its way to.
-    ModifyVolumeStatus {
-        target_volume_attributes_class_name: Option<String> = "targetVolumeAttributesClassName",
-    }
-
-    /// Where a piece of storage is, and how.
-    PersistentVolumeSpec {
-        claim_ref: Option<ObjectReference> = "claimRef",
-        volume_attributes_class_name: Option<String> = "volumeAttributesClassName",
-    }
-
-    /// Whether somebody has it.
-    PersistentVolumeStatus {
-        phase: Option<String> = "phase",
-    }
-
     /// Who has to agree before a namespace goes.
     NamespaceSpec {
         finalizers: Option<Vec<String>> = "finalizers",

@@ -66,6 +66,16 @@ impl<T: Field + Default> Field for Option<T> {
     }
 }
 
+impl<T: Field> Field for Box<T> {
+    fn read(&mut self, text: &str) -> Result<(), Mismatch> {
+        (**self).read(text)
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        (**self).write(out);
+    }
+}
+
 impl<T: Field + Default> Field for Vec<T> {
     fn read(&mut self, text: &str) -> Result<(), Mismatch> {
         self.clear();
@@ -76,6 +86,8 @@ impl<T: Field + Default> Field for Vec<T> {
             }
             self.push(value);
         }
+        // Most lists have one item, and a vector starts with room for four.
+        self.shrink_to_fit();
         Ok(())
     }
 

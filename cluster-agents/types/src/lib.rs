@@ -25,6 +25,7 @@ pub mod discovery;
 pub mod json;
 pub mod meta;
 pub mod policy;
+pub mod resource;
 pub mod storage;
 
 pub use field::Field;

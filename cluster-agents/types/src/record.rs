@@ -56,9 +56,11 @@ impl Rest {
         self.0.as_deref().is_some_and(|rest| rest.contains(text))
     }
 
-    fn value(&self) -> Value {
+    /// The fields as a JSON object, parsed on each call: for fields that are rarely needed.
+    #[must_use]
+    pub fn value(&self) -> Value {
         let text = format!("{{{}}}", self.0.as_deref().unwrap_or_default());
-        serde_json::from_str(&text).expect("it was read from an object")
+        serde_json::from_str(&text).unwrap_or_default()
     }
 }
 

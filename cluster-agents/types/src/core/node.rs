@@ -30,6 +30,8 @@ record! {
 
     /// What a node reports of itself.
     NodeStatus {
+        volumes_in_use: Option<Vec<String>> = "volumesInUse",
+        volumes_attached: Option<Vec<super::AttachedVolume>> = "volumesAttached",
         capacity: Option<BTreeMap<String, Quantity>> = "capacity",
         allocatable: Option<BTreeMap<String, Quantity>> = "allocatable",
         conditions: Option<Vec<NodeCondition>> = "conditions",

@@ -23,6 +23,8 @@ record! {
 
     /// What a pod is to be.
     PodSpec {
+        volumes: Option<Vec<super::Volume>> = "volumes",
+        resource_claims: Option<Vec<super::PodResourceClaim>> = "resourceClaims",
         init_containers: Option<Vec<Container>> = "initContainers",
         containers: Vec<Container> = "containers",
         restart_policy: Option<String> = "restartPolicy",

@@ -7,6 +7,9 @@ use crate::record::record;
 record! {
     /// What the node of a pod reports.
     PodStatus {
+        resource_claim_statuses: Option<Vec<super::PodResourceClaimStatus>> = "resourceClaimStatuses",
+        extended_resource_claim_status: Option<Box<super::PodExtendedResourceClaimStatus>>
+            = "extendedResourceClaimStatus",
         observed_generation: Option<i64> = "observedGeneration",
         phase: Option<String> = "phase",
         conditions: Option<Vec<PodCondition>> = "conditions",
