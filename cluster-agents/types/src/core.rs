@@ -1,6 +1,7 @@
 //! The first group, which has no name: pods, nodes, services and what belongs to them.
 
 mod node;
+mod placement;
 mod pod;
 mod resource_claim;
 mod service;
@@ -10,13 +11,16 @@ mod volume;
 use std::collections::BTreeMap;
 
 pub use node::{
-    Node, NodeAddress, NodeCondition, NodeDaemonEndpoints, NodeSpec, NodeStatus, NodeSystemInfo,
-    Taint,
+    ContainerImage, Node, NodeAddress, NodeCondition, NodeDaemonEndpoints, NodeSpec, NodeStatus,
+    NodeSystemInfo, Taint,
+};
+pub use placement::{
+    PodAffinity, PodAffinityTerm, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 pub use pod::{
-    Affinity, Container, ContainerPort, NodeAffinity, NodeSelector, NodeSelectorRequirement,
-    NodeSelectorTerm, Pod, PodReadinessGate, PodSchedulingGate, PodSpec, PodTemplateSpec,
-    PreferredSchedulingTerm, ResourceRequirements, Toleration,
+    Affinity, Container, ContainerPort, ContainerRestartRule, NodeAffinity, NodeSelector,
+    NodeSelectorRequirement, NodeSelectorTerm, Pod, PodReadinessGate, PodSchedulingGate, PodSpec,
+    PodTemplateSpec, PreferredSchedulingTerm, ResourceRequirements, Toleration,
 };
 pub use resource_claim::{
     ContainerExtendedResourceRequest, PodExtendedResourceClaimStatus, PodResourceClaim,

@@ -38,6 +38,8 @@ record! {
         addresses: Option<Vec<NodeAddress>> = "addresses",
         daemon_endpoints: Option<NodeDaemonEndpoints> = "daemonEndpoints",
         node_info: Option<NodeSystemInfo> = "nodeInfo",
+        images: Option<Vec<ContainerImage>> = "images",
+        declared_features: Option<Vec<String>> = "declaredFeatures",
     }
 
     /// One thing that is so, or not, about a node.
@@ -48,6 +50,12 @@ record! {
         last_transition_time: Option<Time> = "lastTransitionTime",
         reason: Option<String> = "reason",
         message: Option<String> = "message",
+    }
+
+    /// An image that a node has pulled.
+    ContainerImage {
+        names: Option<Vec<String>> = "names",
+        size_bytes: Option<i64> = "sizeBytes",
     }
 
     /// How a node can be reached.

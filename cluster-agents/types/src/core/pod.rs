@@ -44,6 +44,9 @@ record! {
         scheduling_gates: Option<Vec<PodSchedulingGate>> = "schedulingGates",
         overhead: Option<BTreeMap<String, Quantity>> = "overhead",
         resources: Option<ResourceRequirements> = "resources",
+        topology_spread_constraints: Option<Vec<super::TopologySpreadConstraint>>
+            = "topologySpreadConstraints",
+        host_users: Option<bool> = "hostUsers",
     }
 
     /// One container of a pod.
@@ -53,6 +56,12 @@ record! {
         ports: Option<Vec<ContainerPort>> = "ports",
         resources: Option<ResourceRequirements> = "resources",
         restart_policy: Option<String> = "restartPolicy",
+        restart_policy_rules: Option<Vec<ContainerRestartRule>> = "restartPolicyRules",
+    }
+
+    /// What happens when a container ends in a certain way.
+    ContainerRestartRule {
+        action: String = "action",
     }
 
     /// A port that a container listens on.
@@ -73,6 +82,8 @@ record! {
     /// Near what a pod is to run.
     Affinity {
         node_affinity: Option<NodeAffinity> = "nodeAffinity",
+        pod_affinity: Option<super::PodAffinity> = "podAffinity",
+        pod_anti_affinity: Option<super::PodAffinity> = "podAntiAffinity",
     }
 
     /// On which nodes a pod has to run, and on which it would like to.

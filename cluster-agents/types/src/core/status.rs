@@ -1,7 +1,9 @@
 //! Pods as they are.
 
+use std::collections::BTreeMap;
+
 use super::ResourceRequirements;
-use crate::meta::Time;
+use crate::meta::{Quantity, Time};
 use crate::record::record;
 
 record! {
@@ -23,6 +25,9 @@ record! {
         init_container_statuses: Option<Vec<ContainerStatus>> = "initContainerStatuses",
         container_statuses: Option<Vec<ContainerStatus>> = "containerStatuses",
         qos_class: Option<String> = "qosClass",
+        nominated_node_name: Option<String> = "nominatedNodeName",
+        allocated_resources: Option<BTreeMap<String, Quantity>> = "allocatedResources",
+        resources: Option<ResourceRequirements> = "resources",
     }
 
     /// One thing that is so, or not, about a pod.
@@ -56,6 +61,7 @@ record! {
         container_id: Option<String> = "containerID",
         started: Option<bool> = "started",
         resources: Option<ResourceRequirements> = "resources",
+        allocated_resources: Option<BTreeMap<String, Quantity>> = "allocatedResources",
     }
 
     /// Whether a container runs or has ended.
