@@ -18,13 +18,16 @@
 mod field;
 mod record;
 
+pub mod admission;
 pub mod apps;
 pub mod coordination;
 pub mod core;
 pub mod discovery;
+pub mod gated;
 pub mod json;
 pub mod meta;
 pub mod policy;
+pub mod rbac;
 pub mod resource;
 pub mod storage;
 

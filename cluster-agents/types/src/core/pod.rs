@@ -36,6 +36,7 @@ record! {
         subdomain: Option<String> = "subdomain",
         affinity: Option<Affinity> = "affinity",
         scheduler_name: Option<String> = "schedulerName",
+        scheduling_group: Option<crate::gated::PodSchedulingGroup> = "schedulingGroup",
         tolerations: Option<Vec<Toleration>> = "tolerations",
         priority_class_name: Option<String> = "priorityClassName",
         priority: Option<i32> = "priority",
