@@ -7,7 +7,7 @@
 //!   selector   labels and fields      patch   RFC 6902, RFC 7386, strategic merge
 //!   field      what is wrong with an object, in upstream's words      status   what a client is told
 //!   structural   the schemas of custom resources      json_path   paths of their columns
-//!   names   what names of all sorts must look like
+//!   names   what names of all sorts must look like      schedule   when cron jobs run
 //!   amounts, pod_refs, pod_resources   what pods ask for, and what they refer to
 //! ```
 //!
@@ -22,6 +22,7 @@ pub mod patch;
 pub mod pod_refs;
 pub mod pod_resources;
 pub mod raw;
+pub mod schedule;
 pub mod schema;
 pub mod selector;
 pub mod status;

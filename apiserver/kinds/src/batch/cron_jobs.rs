@@ -2,9 +2,10 @@
 
 use kstore_objects::field::{FieldErrors, Path};
 use kstore_objects::object::{self, Object};
+use kstore_objects::schedule;
 use serde_json::Value;
 
-use super::{jobs, schedule};
+use super::jobs;
 use crate::fields::{choose, labels};
 use crate::workload::validation::check_not_negative;
 

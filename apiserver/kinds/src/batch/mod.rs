@@ -8,7 +8,6 @@ mod job_status;
 mod job_updates;
 mod jobs;
 mod policies;
-mod schedule;
 
 use kstore_objects::field::Path;
 use kstore_objects::object::{self, Object};
