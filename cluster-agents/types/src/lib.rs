@@ -20,12 +20,15 @@ mod record;
 
 pub mod admission;
 pub mod apps;
+pub mod autoscaling;
+pub mod batch;
 pub mod coordination;
 pub mod core;
 pub mod discovery;
 pub mod gated;
 pub mod json;
 pub mod meta;
+pub mod metrics;
 pub mod policy;
 pub mod rbac;
 pub mod resource;
