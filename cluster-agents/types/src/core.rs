@@ -27,7 +27,8 @@ pub use resource_claim::{
     PodResourceClaimStatus,
 };
 pub use service::{
-    EndpointAddress, EndpointPort, EndpointSubset, Endpoints, Service, ServicePort, ServiceSpec,
+    EndpointAddress, EndpointPort, EndpointSubset, Endpoints, LoadBalancerIngress,
+    LoadBalancerStatus, Service, ServicePort, ServiceSpec, ServiceStatus,
 };
 pub use status::{
     ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStatus, HostIP,

@@ -21,6 +21,18 @@ record! {
         target_ref: Option<ObjectReference> = "targetRef",
         node_name: Option<String> = "nodeName",
         zone: Option<String> = "zone",
+        hints: Option<EndpointHints> = "hints",
+    }
+
+    /// The zones and nodes whose traffic an endpoint should receive.
+    EndpointHints {
+        for_zones: Option<Vec<HintTarget>> = "forZones",
+        for_nodes: Option<Vec<HintTarget>> = "forNodes",
+    }
+
+    /// A zone or a node in a hint.
+    HintTarget {
+        name: String = "name",
     }
 
     /// Whether an endpoint is to be used.

@@ -16,6 +16,9 @@ object! {
 record! {
     /// Which pods may come.
     NodeSpec {
+        pod_cidr: Option<String> = "podCIDR",
+        pod_cidrs: Option<Vec<String>> = "podCIDRs",
+        provider_id: Option<String> = "providerID",
         unschedulable: Option<bool> = "unschedulable",
         taints: Option<Vec<Taint>> = "taints",
     }

@@ -10,6 +10,7 @@ object! {
     /// One address for the pods that it selects.
     Service in "" "v1", "services" {
         spec: Option<ServiceSpec> = "spec",
+        status: Option<ServiceStatus> = "status",
     }
 
     /// All endpoints of a service in one object.
@@ -24,9 +25,30 @@ record! {
         ports: Option<Vec<ServicePort>> = "ports",
         selector: Option<BTreeMap<String, String>> = "selector",
         cluster_ip: Option<String> = "clusterIP",
+        cluster_ips: Option<Vec<String>> = "clusterIPs",
         type_: Option<String> = "type",
         publish_not_ready_addresses: Option<bool> = "publishNotReadyAddresses",
         ip_families: Option<Vec<String>> = "ipFamilies",
+        load_balancer_ip: Option<String> = "loadBalancerIP",
+        load_balancer_class: Option<String> = "loadBalancerClass",
+        traffic_distribution: Option<String> = "trafficDistribution",
+    }
+
+    /// The observed state of a service.
+    ServiceStatus {
+        load_balancer: Option<LoadBalancerStatus> = "loadBalancer",
+    }
+
+    /// The addresses of a service's load balancer.
+    LoadBalancerStatus {
+        ingress: Option<Vec<LoadBalancerIngress>> = "ingress",
+    }
+
+    /// One address of a load balancer.
+    LoadBalancerIngress {
+        ip: Option<String> = "ip",
+        hostname: Option<String> = "hostname",
+        ip_mode: Option<String> = "ipMode",
     }
 
     /// A port of a service, and the one of its pods that it leads to.
