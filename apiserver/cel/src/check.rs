@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::ast::{Call, Entry, Expr, Fold, Given, Kind, Literal};
 use crate::faults::Fault;
 use crate::functions::{self, Overload};
+use crate::parser::Dialect;
 use crate::shape::Shape;
 use crate::types::{Known, Own, Rest, Type};
 
@@ -28,6 +29,7 @@ pub(crate) struct Declarations<'a> {
     pub(crate) highest_variable: usize,
     /// Whether `Object{..}`, `JSONPatch{..}` and `jsonpatch.escapeKey` exist.
     pub(crate) has_patch_types: bool,
+    pub(crate) dialect: Dialect,
 }
 
 /// A variable of a policy.

@@ -21,7 +21,8 @@ pub(crate) struct Compiled {
 /// Parses and type-checks an expression. The error lists its faults as upstream shows them.
 pub(crate) fn compile(text: &str, declarations: &Declarations<'_>) -> Result<Compiled, String> {
     let source: Vec<char> = text.chars().collect();
-    let (expr, parts) = parser::parse(&source).map_err(|faults| faults::show(&source, faults))?;
+    let (expr, parts) = parser::parse(&source, declarations.dialect)
+        .map_err(|faults| faults::show(&source, faults))?;
     let mut checked = check(&expr, parts, declarations);
     if checked.faults.is_empty() {
         checked.faults = literals::check(&expr, &checked);

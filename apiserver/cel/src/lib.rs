@@ -1,5 +1,5 @@
 //! The expression language of Kubernetes (CEL): rules of custom resources ([`Rule`]), and policies and match
-//! conditions ([`admission`]) are written in it.
+//! conditions ([`admission`]) are written in it, and so are the selectors of devices ([`device`]).
 //!
 //! ```text
 //!   text ─► lexer ─► parser, macros ─► check ─┬─► estimate   what it may cost at most
@@ -16,6 +16,7 @@ mod charge;
 mod check;
 mod compile;
 mod convert;
+pub mod device;
 mod estimate;
 mod faults;
 mod functions;

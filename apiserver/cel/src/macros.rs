@@ -2,7 +2,7 @@
 
 use crate::ast::{Call, Expr, Fold, Given, Item, Kind, Literal};
 use crate::faults::Fault;
-use crate::parser::{Parsed, Parser};
+use crate::parser::{Dialect, Parsed, Parser};
 
 /// The value that a loop carries. Nobody can write this name.
 pub(crate) const CARRIED: &str = "@result";
@@ -35,6 +35,13 @@ pub(crate) fn call(
         }
         (name @ ("optMap" | "optFlatMap"), Some(of), 2) => make.optional(name, of, args),
         ("sortBy", Some(list), 2) => make.sort_by(list, args),
+        ("bind", Some(Expr { kind: Kind::Name(target), .. }), 3)
+            if target == "cel" && make.parser.dialect == Dialect::WithBindings =>
+        {
+            let fault = "cel.bind() variable names must be simple identifiers";
+            let name = Make::variable(&args.remove(0), fault)?;
+            Ok(make.bind(&name, args.remove(0), args.remove(0)))
+        }
         (_, target, _) => {
             let call = Call { function, target: target.map(Box::new), args };
             Ok(make.node(Kind::Call(call)))

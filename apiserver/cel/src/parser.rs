@@ -33,8 +33,17 @@ const PRODUCTS: [(&str, &str); 3] = [("*", "_*_"), ("/", "_/_"), ("%", "_%_")];
 
 pub(crate) type Parsed<T> = Result<T, Fault>;
 
+/// Which macros exist.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    #[default]
+    Base,
+    /// Also `cel.bind`, which only device selectors have.
+    WithBindings,
+}
+
 /// Reads an expression; the number is that of all its parts.
-pub(crate) fn parse(source: &[char]) -> Result<(Expr, usize), Vec<Fault>> {
+pub(crate) fn parse(source: &[char], dialect: Dialect) -> Result<(Expr, usize), Vec<Fault>> {
     if source.len() > LENGTH {
         let length = source.len();
         let text =
@@ -42,7 +51,7 @@ pub(crate) fn parse(source: &[char]) -> Result<(Expr, usize), Vec<Fault>> {
         return Err(vec![Fault { at: 0, text }]);
     }
     let (tokens, mut faults) = lexer::read(source);
-    match whole(tokens) {
+    match whole(tokens, dialect) {
         Ok(read) if faults.is_empty() => Ok(read),
         other => {
             faults.extend(other.err());
@@ -51,8 +60,8 @@ pub(crate) fn parse(source: &[char]) -> Result<(Expr, usize), Vec<Fault>> {
     }
 }
 
-fn whole(tokens: Vec<Placed>) -> Parsed<(Expr, usize)> {
-    let mut parser = Parser { tokens, at: 0, depth: 0, parts: 0 };
+fn whole(tokens: Vec<Placed>, dialect: Dialect) -> Parsed<(Expr, usize)> {
+    let mut parser = Parser { dialect, tokens, at: 0, depth: 0, parts: 0 };
     let read = parser.expression()?;
     match parser.token() {
         Token::End => Ok((read, parser.parts)),
@@ -67,6 +76,7 @@ fn whole(tokens: Vec<Placed>) -> Parsed<(Expr, usize)> {
 
 /// Makes the parts of a tree.
 pub(crate) struct Parser {
+    pub(crate) dialect: Dialect,
     tokens: Vec<Placed>,
     at: usize,
     depth: usize,

@@ -91,6 +91,8 @@ pub(crate) enum Items<'a> {
 #[derive(Debug, Clone)]
 pub(crate) enum Map<'a> {
     Made(Arc<BTreeMap<Key, (Value<'a>, Value<'a>)>>),
+    /// Maps by domain; an unknown domain has an empty one.
+    Domains(Arc<Self>),
     /// A map of an object, and the shape of its values.
     Json(&'a serde_json::Map<String, Json>, &'a Shape),
     Object(&'a serde_json::Map<String, Json>, &'a Members),
@@ -327,6 +329,7 @@ impl<'a> Map<'a> {
     pub(crate) fn len(&self) -> usize {
         match self {
             Self::Made(entries) => entries.len(),
+            Self::Domains(known) => known.len(),
             Self::Json(members, _) | Self::Object(members, _) | Self::Untyped(members) => {
                 members.len()
             }
@@ -343,6 +346,9 @@ impl<'a> Map<'a> {
                 let found =
                     Key::of(key).and_then(|key| entries.get(&key).map(|(_, it)| it.clone()));
                 Ok(found)
+            }
+            Self::Domains(known) => {
+                Ok(known.get(key)?.or_else(|| Some(Value::Map(Self::Made(Arc::default())))))
             }
             Self::Untyped(members) => {
                 Ok(text(key).ok().and_then(|key| members.get(&*key)).map(Value::untyped))
@@ -362,6 +368,7 @@ impl<'a> Map<'a> {
 
     pub(crate) fn keys(&self) -> Vec<Value<'a>> {
         match self {
+            Self::Domains(known) => known.keys(),
             Self::Made(entries) => entries.values().map(|(key, _)| key.clone()).collect(),
             Self::Json(members, _) | Self::Untyped(members) => {
                 members.keys().map(|key| Value::Text(Text::Borrowed(key))).collect()

@@ -168,6 +168,6 @@ impl Environment {
             globals.push(("variables", Type::Own(Own::Variables)));
         }
         let (variables, highest_variable) = (Some(&self.declared), self.highest_variable);
-        Declarations { globals, variables, highest_variable, has_patch_types }
+        Declarations { globals, variables, highest_variable, has_patch_types, ..Default::default() }
     }
 }

@@ -126,6 +126,7 @@ fn size<'a>(of: &Value<'a>) -> Found<'a> {
 
 fn contains<'a>(item: &Value<'a>, within: &Value<'a>, left: &mut usize) -> Found<'a> {
     match within {
+        Value::Map(Map::Domains(known)) => known.get(item).map(|it| Value::Bool(it.is_some())),
         Value::Map(map) => map.get(item).map(|found| Value::Bool(found.is_some())),
         Value::List(list) => {
             let mut fault = None;
