@@ -2,12 +2,14 @@
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::RangeInclusive;
 
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair as _};
 
-use super::issue::{Draft, Purpose, issue};
-use super::{Certificate, PkiError, pem};
+use super::issue::{Draft, IssuerKey, Purpose, issue, key_id, key_info};
+use super::usages::Usages;
+use super::{Certificate, PkiError, SigningRequest, pem};
 
 /// The name of the authority, as upstream's tools name theirs.
 const AUTHORITY_NAME: &str = "kubernetes";
@@ -82,11 +84,12 @@ impl SubjectNames {
 
 /// Signs certificates.
 pub struct Authority {
-    key: EcdsaKeyPair,
+    key: IssuerKey,
     /// Its name as DER.
     name: Vec<u8>,
     key_id: Vec<u8>,
     not_before: i64,
+    not_after: i64,
     pair: Pair,
     random: SystemRandom,
 }
@@ -116,6 +119,7 @@ impl Authority {
         let random = SystemRandom::new();
         let (key, key_pem) = generate(&random)?;
         let name = super::issue::name(name, &[]);
+        let key_id = key_id(key.public_key().as_ref());
         let draft = Draft {
             serial: serial(&random)?,
             issuer: &name,
@@ -123,32 +127,28 @@ impl Authority {
             subject: &name,
             from: now.saturating_sub(CLOCK_SKEW),
             to: now.saturating_add(AUTHORITY_LIFE),
-            key: key.public_key().as_ref(),
-            purpose: Purpose::Authority,
+            key_info: &key_info(key.public_key().as_ref()),
+            purpose: Purpose::Authority(&key_id),
         };
-        let der = issue(&draft, &key, &random)?;
-        let not_before = draft.from;
-        let pair = Pair { certificate: pem::write("CERTIFICATE", &der), key: key_pem };
-        let key_id = super::issue::key_id(key.public_key().as_ref());
-        Ok(Self { key, name, key_id, not_before, pair, random })
+        let der = issue(&draft, &IssuerKey::from_pem(&key_pem)?)?;
+        Self::load(Pair { certificate: pem::write("CERTIFICATE", &der), key: key_pem })
     }
 
     /// Takes an authority that was made before, here or elsewhere.
     ///
     /// # Errors
     ///
-    /// If key and certificate do not belong together, or the key is none of ECDSA P-256.
+    /// If key and certificate do not belong together, or the key is of an unknown kind.
     pub fn load(pair: Pair) -> Result<Self, PkiError> {
         let certificate = parsed(&pair)
             .ok_or_else(|| PkiError::new("the authority's certificate is unreadable"))?;
         let random = SystemRandom::new();
-        let key = read_key(&pair.key, &random)?;
-        if !certificate.public_key_info.ends_with(key.public_key().as_ref()) {
+        let key = IssuerKey::from_pem(&pair.key)?;
+        if !certificate.public_key_info.ends_with(key.signer.public()) {
             return Err(PkiError::new("the authority's key is not that of its certificate"));
         }
-        let not_before = certificate.not_before;
-        let (name, key_id) = (certificate.subject, certificate.key_id);
-        Ok(Self { key, name, key_id, not_before, pair, random })
+        let Certificate { subject: name, key_id, not_before, not_after, .. } = certificate;
+        Ok(Self { key, name, key_id, not_before, not_after, pair, random })
     }
 
     /// Its certificate and key.
@@ -178,6 +178,38 @@ impl Authority {
         self.sign(user, groups, Purpose::Client, now)
     }
 
+    /// When its own certificate expires, in seconds since 1970.
+    #[must_use]
+    pub fn not_after(&self) -> i64 {
+        self.not_after
+    }
+
+    /// The certificate for a signing request, as PEM. `usages` are those of Kubernetes' certificates API.
+    /// It is never an authority's, and expires with this authority at the latest.
+    ///
+    /// # Errors
+    ///
+    /// If a usage is unknown, or the machine gives no randomness.
+    pub fn grant(
+        &self,
+        request: &SigningRequest,
+        usages: &[String],
+        validity: RangeInclusive<i64>,
+    ) -> Result<String, PkiError> {
+        let usages = Usages::parse(usages)?;
+        let draft = Draft {
+            serial: serial(&self.random)?,
+            issuer: &self.name,
+            issuer_key_id: &self.key_id,
+            subject: &request.subject,
+            from: *validity.start(),
+            to: self.not_after.min(*validity.end()),
+            key_info: &request.key_info,
+            purpose: Purpose::Requested(&usages, &request.alt_names),
+        };
+        Ok(pem::write("CERTIFICATE", &issue(&draft, &self.key)?))
+    }
+
     fn sign(
         &self,
         name: &str,
@@ -193,10 +225,10 @@ impl Authority {
             subject: &super::issue::name(name, groups),
             from: now.saturating_sub(CLOCK_SKEW),
             to: now.saturating_add(LEAF_LIFE),
-            key: key.public_key().as_ref(),
+            key_info: &key_info(key.public_key().as_ref()),
             purpose,
         };
-        let der = issue(&draft, &self.key, &self.random)?;
+        let der = issue(&draft, &self.key)?;
         Ok(Pair { certificate: pem::write("CERTIFICATE", &der), key: key_pem })
     }
 }
@@ -241,9 +273,4 @@ fn generate(random: &SystemRandom) -> Result<(EcdsaKeyPair, String), PkiError> {
     let key = EcdsaKeyPair::from_pkcs8(algorithm, document.as_ref(), random)
         .map_err(|_| PkiError::new("a new key is unreadable"))?;
     Ok((key, pem::write("PRIVATE KEY", document.as_ref())))
-}
-
-fn read_key(text: &str, random: &SystemRandom) -> Result<EcdsaKeyPair, PkiError> {
-    super::signing::ecdsa_key(text, &ECDSA_P256_SHA256_ASN1_SIGNING, random)
-        .ok_or_else(|| PkiError::new("the authority's key is none of ECDSA P-256"))
 }

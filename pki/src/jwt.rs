@@ -2,7 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde_json::Value;
+use ring::hmac;
+use serde_json::{Value, json};
 
 use super::{PkiError, PublicKey, SigningKey};
 
@@ -57,6 +58,15 @@ fn decode(part: &str) -> Option<Value> {
 /// If the machine gives no randomness.
 pub fn sign(head: &Value, claims: &Value, key: &SigningKey) -> Result<String, PkiError> {
     sign_with(head, claims, |message| key.sign(message))
+}
+
+/// An HS256 signature of `content` that leaves the content out: `head..signature` (RFC 7515, appendix F).
+#[must_use]
+pub fn detached_signature(content: &[u8], key_id: &str, secret: &[u8]) -> String {
+    let head = URL_SAFE_NO_PAD.encode(json!({"alg": "HS256", "kid": key_id}).to_string());
+    let message = format!("{head}.{}", URL_SAFE_NO_PAD.encode(content));
+    let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), message.as_bytes());
+    format!("{head}..{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
 /// Signs claims by `sign`.

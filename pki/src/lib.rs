@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   Authority ─► serving certificate (names and addresses of the server)
+//!       │    ├─► certificates for a SigningRequest
 //!       │    └─► client certificates (name = CN, group = O)   ─► kubeconfig
 //!       └ create, or load what was made before
 //!   SigningKey ─► tokens of service accounts; PublicKey checks them (several, for rotation)
@@ -26,13 +27,16 @@ pub mod pem;
 mod request;
 mod revocation;
 pub mod signing;
+mod signing_request;
 mod token_key;
+mod usages;
 
 pub use authority::{Authority, Pair, SubjectNames};
 pub use certificate::Certificate;
 pub use request::{check_certificates, check_request, requested_organisations};
 pub use revocation::Revoked;
 pub use signing::{PublicKey, SigningKey};
+pub use signing_request::{AltName, SigningRequest};
 pub use token_key::TokenKey;
 
 /// Why a key or a certificate is of no use.

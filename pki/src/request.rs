@@ -8,7 +8,7 @@ use ring::signature::{
 };
 
 use super::certificate::{Certificate, ORGANISATION};
-use super::der::{Reader, tag};
+use super::der::{Item, Reader, tag};
 use super::pem::{self, Block};
 
 /// Texts of few letters.
@@ -19,7 +19,7 @@ const HEADING: &str = "CERTIFICATE REQUEST";
 
 /// The request in a text. There may be one only: readers that chose different ones would judge one and
 /// sign another.
-fn only_request(text: &str) -> Option<Vec<u8>> {
+pub(super) fn only_request(text: &str) -> Option<Vec<u8>> {
     if text.matches("-----BEGIN").count() != 1 {
         return None;
     }
@@ -42,13 +42,17 @@ pub fn requested_organisations(text: &str) -> Option<Vec<String>> {
             let kind = parts.expect(tag::OBJECT_ID)?.content;
             let value = parts.next()?;
             if kind == ORGANISATION {
-                // Others read texts in wider letters, too: what cannot be judged here is refused.
-                matches!(value.tag, tag::TEXT | PRINTABLE | ASCII).then_some(())?;
-                organisations.push(String::from_utf8(value.content.to_vec()).ok()?);
+                organisations.push(plain_text(value)?);
             }
         }
     }
     Some(organisations)
+}
+
+/// The text of an attribute. Others read texts in wider letters, too: what cannot be judged here is refused.
+pub(super) fn plain_text(value: Item<'_>) -> Option<String> {
+    matches!(value.tag, tag::TEXT | PRINTABLE | ASCII).then_some(())?;
+    String::from_utf8(value.content.to_vec()).ok()
 }
 
 /// Checks that a text is a request for a certificate, signed with the key that it is for.

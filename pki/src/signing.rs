@@ -249,15 +249,6 @@ impl SigningKey {
     }
 }
 
-/// The first ECDSA key of a PEM file.
-pub(super) fn ecdsa_key(
-    text: &str,
-    algorithm: &'static EcdsaSigningAlgorithm,
-    random: &SystemRandom,
-) -> Option<EcdsaKeyPair> {
-    pem::read(text).iter().find_map(|(kind, bytes)| read_ecdsa(*kind, bytes, algorithm, random))
-}
-
 /// An RSA key of a section of a PEM file.
 pub(super) fn read_rsa(kind: SectionKind, bytes: &[u8]) -> Option<RsaKeyPair> {
     match kind {

@@ -113,14 +113,15 @@ impl Method {
     }
 }
 
-enum Signer {
+/// A private key with the method that it signs by.
+pub(super) enum Signer {
     Rsa(Box<RsaKeyPair>, &'static dyn RsaEncoding),
     Ecdsa(Box<EcdsaKeyPair>),
     Ed25519(Ed25519KeyPair),
 }
 
 impl Signer {
-    fn public(&self) -> &[u8] {
+    pub(super) fn public(&self) -> &[u8] {
         match self {
             Self::Rsa(pair, _) => pair.public_key().as_ref(),
             Self::Ecdsa(pair) => pair.public_key().as_ref(),
@@ -128,7 +129,7 @@ impl Signer {
         }
     }
 
-    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, ring::error::Unspecified> {
+    pub(super) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, ring::error::Unspecified> {
         let random = SystemRandom::new();
         match self {
             Self::Rsa(pair, encoding) => {

@@ -1,0 +1,112 @@
+//! The parts of a certificate signing request (PKCS#10) that go into the certificate.
+//!
+//! Invariant: the subject is written anew from its standard attributes, and of the requested extensions only
+//! alternative names are kept. So a requester can smuggle in neither a user id nor the right to sign.
+
+use super::certificate::{ADDRESS, COMMON_NAME, DNS_NAME, ORGANISATION, SUBJECT_ALT_NAME};
+use super::der::{Item, Reader, tag, write};
+use super::request::{check_request, only_request, plain_text};
+
+const EXTENSION_REQUEST: &[u8] = &[0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 0x01, 0x09, 0x0E];
+const SERIAL_NUMBER: &[u8] = &[0x55, 0x04, 0x05];
+
+/// The attributes below 2.5.4 that a subject keeps, in Go's order: country, province, locality, street, postal
+/// code, organisation, unit, common name, serial number.
+const STANDARD_ATTRIBUTES: [u8; 9] = [6, 8, 7, 9, 17, 10, 11, 3, 5];
+
+/// A kind of subject alternative name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum AltName {
+    /// A host name.
+    Dns = DNS_NAME,
+    /// An e-mail address.
+    Email = 0x81,
+    /// An IP address.
+    Ip = ADDRESS,
+    /// A URI.
+    Uri = 0x86,
+}
+
+/// A certificate signing request whose signature was checked.
+#[derive(Debug, Clone, Default)]
+pub struct SigningRequest {
+    /// The subject's common name; the last if there are several.
+    pub common_name: String,
+    /// The subject's organisations.
+    pub organisations: Vec<String>,
+    pub(super) subject: Vec<u8>,
+    pub(super) key_info: Vec<u8>,
+    /// Names as DER, one after the other.
+    pub(super) alt_names: Vec<u8>,
+}
+
+impl SigningRequest {
+    /// Reads a request from PEM; `None` if it is malformed or not signed with its own key.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        check_request(text).ok()?;
+        Self::from_der(&only_request(text)?)
+    }
+
+    /// Whether it asks for an alternative name of this kind.
+    #[must_use]
+    pub fn has(&self, kind: AltName) -> bool {
+        Reader(&self.alt_names).any(|name| name.tag == kind as u8)
+    }
+
+    fn from_der(bytes: &[u8]) -> Option<Self> {
+        let mut info = Reader(bytes).enter(tag::SEQUENCE)?.enter(tag::SEQUENCE)?;
+        info.expect(tag::INTEGER)?;
+        let mut request = Self::default();
+        request.read_subject(&info.enter(tag::SEQUENCE)?)?;
+        request.key_info = info.expect(tag::SEQUENCE)?.whole.to_vec();
+        let names = requested_names(info).unwrap_or(Reader(&[]));
+        for kind in [AltName::Dns, AltName::Email, AltName::Ip, AltName::Uri] {
+            let of_kind = names.clone().filter(|name| name.tag == kind as u8);
+            request.alt_names.extend(of_kind.flat_map(|name| name.whole));
+        }
+        Some(request)
+    }
+
+    fn read_subject(&mut self, sets: &Reader<'_>) -> Option<()> {
+        let mut subject = Vec::new();
+        for last in STANDARD_ATTRIBUTES {
+            let id: &[u8] = &[0x55, 0x04, last];
+            let attributes = sets.clone().flat_map(|set| Reader(set.content));
+            let mut set = Vec::new();
+            for value in attributes.filter_map(|attribute| behind(id, attribute)?.next()) {
+                match id {
+                    COMMON_NAME => self.common_name = plain_text(value)?,
+                    ORGANISATION => self.organisations.push(plain_text(value)?),
+                    _ => {}
+                }
+                if matches!(id, COMMON_NAME | SERIAL_NUMBER) {
+                    set.clear();
+                }
+                set.push(write(tag::SEQUENCE, &[&write(tag::OBJECT_ID, &[id]), value.whole]));
+            }
+            if !set.is_empty() {
+                set.sort();
+                subject.extend(write(tag::SET, &[&set.concat()]));
+            }
+        }
+        self.subject = write(tag::SEQUENCE, &[&subject]);
+        Some(())
+    }
+}
+
+/// The rest of a sequence that begins with the object identifier `id`.
+fn behind<'a>(id: &[u8], sequence: Item<'a>) -> Option<Reader<'a>> {
+    let mut parts = Reader(sequence.content);
+    (parts.expect(tag::OBJECT_ID)?.content == id).then_some(parts)
+}
+
+/// The alternative names in the attributes that end a request.
+fn requested_names(mut info: Reader<'_>) -> Option<Reader<'_>> {
+    let mut attribute =
+        info.enter(tag::MEMBER_0)?.find_map(|item| behind(EXTENSION_REQUEST, item))?;
+    let mut extensions = attribute.enter(tag::SET)?.enter(tag::SEQUENCE)?;
+    let mut extension = extensions.find_map(|item| behind(SUBJECT_ALT_NAME, item))?;
+    Reader(extension.find(|item| item.tag == tag::OCTETS)?.content).enter(tag::SEQUENCE)
+}
