@@ -1,5 +1,13 @@
 //! Group `apps`: what keeps pods running.
 
+mod sets;
+
+pub use sets::{
+    ClaimRetentionPolicy, ControllerRevision, DaemonSet, DaemonSetSpec, DaemonSetStatus,
+    DaemonSetUpdateStrategy, RollingUpdateStatefulSet, StatefulSet, StatefulSetOrdinals,
+    StatefulSetSpec, StatefulSetStatus, StatefulSetUpdateStrategy,
+};
+
 use crate::core::PodTemplateSpec;
 use crate::meta::{IntOrString, LabelSelector, Time};
 use crate::record::{object, record};

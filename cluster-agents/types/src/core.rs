@@ -52,7 +52,21 @@ object! {
     }
 
     /// Who a pod is to the API.
-    ServiceAccount in "" "v1", "serviceaccounts" {}
+    ServiceAccount in "" "v1", "serviceaccounts" {
+        secrets: Option<Vec<ObjectReference>> = "secrets",
+    }
+
+    /// Confidential data; the values are in base64.
+    Secret in "" "v1", "secrets" {
+        data: Option<BTreeMap<String, String>> = "data",
+        type_: String = "type",
+    }
+
+    /// The predecessor of the replica set, with the same status but for terminating replicas.
+    ReplicationController in "" "v1", "replicationcontrollers" {
+        spec: Option<ReplicationControllerSpec> = "spec",
+        status: Option<crate::apps::ReplicaSetStatus> = "status",
+    }
 
     /// Settings that pods read.
     ConfigMap in "" "v1", "configmaps" {
@@ -68,6 +82,14 @@ object! {
 }
 
 record! {
+    /// The desired state of a replication controller.
+    ReplicationControllerSpec {
+        replicas: Option<i32> = "replicas",
+        min_ready_seconds: Option<i32> = "minReadySeconds",
+        selector: Option<BTreeMap<String, String>> = "selector",
+        template: Option<PodTemplateSpec> = "template",
+    }
+
     /// Who has to agree before a namespace goes.
     NamespaceSpec {
         finalizers: Option<Vec<String>> = "finalizers",

@@ -22,6 +22,7 @@ pub mod admission;
 pub mod apps;
 pub mod autoscaling;
 pub mod batch;
+pub mod certificates;
 pub mod cidr;
 pub mod coordination;
 pub mod core;

@@ -220,6 +220,21 @@ impl Field for Quantity {
     }
 }
 
+/// Any JSON value, byte for byte.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RawJson(pub String);
+
+impl Field for RawJson {
+    fn read(&mut self, text: &str) -> Result<(), Mismatch> {
+        text.clone_into(&mut self.0);
+        Ok(())
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        out.extend(self.0.as_bytes());
+    }
+}
+
 /// A number, or a text: the name of a port, or a percentage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum IntOrString {
