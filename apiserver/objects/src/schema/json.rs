@@ -56,6 +56,14 @@ pub fn double(number: f64) -> Value {
     Number::from_f64(number).map_or(Value::Null, Value::Number)
 }
 
+/// A value as Go's encoder writes it, which escapes the characters that are special in HTML.
+#[must_use]
+pub fn escaped(value: &Value) -> String {
+    let special = ['<', '>', '&', '\u{2028}', '\u{2029}'];
+    let escape = |text: String, c: char| text.replace(c, &format!("\\u{:04x}", u32::from(c)));
+    special.into_iter().fold(value.to_string(), escape)
+}
+
 /// A text as Go's `%q` writes it.
 #[must_use]
 pub fn quote(text: &str) -> String {

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use crate::object::Object;
-use crate::schema::{Field, Form, Shape, Type, TypeId, Types, time, types};
+use crate::schema::{Field, Form, Shape, Type, TypeId, Types, json, time, types};
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -266,6 +266,8 @@ impl Encoder {
             Form::SchemaOrBool | Form::SchemaOrArray | Form::SchemaOrTexts => {
                 self.schema(form, value, name)?
             }
+            // Upstream's controllers compare the data of a ControllerRevision byte for byte.
+            Form::RawExtension => self.out.field(1, json::escaped(value).as_bytes()),
             _ => {
                 let raw = serde_json::to_vec(value).map_err(|error| error.to_string())?;
                 self.out.field(1, &raw);
