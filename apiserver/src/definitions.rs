@@ -134,6 +134,15 @@ async fn follow(
             settling = work.next(server, all);
         }
         tokio::select! {
+            biased;
+            (name, settled) = ended(&mut settling) => {
+                settling = None;
+                work.settled(all, name, settled);
+            }
+            () = sleep_until(work.again.unwrap_or_else(Instant::now)), if work.again.is_some() => {
+                work.again = None;
+                work.waiting.extend(std::mem::take(&mut work.failed));
+            }
             item = changes.next() => {
                 let Some(item) = item else { return Ok(()) };
                 let WatchItem::Changes(changes) = item? else { continue };
@@ -146,14 +155,6 @@ async fn follow(
                     work.revisit(all, &group.unwrap_or_default(), &name);
                 }
                 publish(server, all);
-            }
-            (name, settled) = ended(&mut settling) => {
-                settling = None;
-                work.settled(all, name, settled);
-            }
-            () = sleep_until(work.again.unwrap_or_else(Instant::now)), if work.again.is_some() => {
-                work.again = None;
-                work.waiting.extend(std::mem::take(&mut work.failed));
             }
         }
     }

@@ -23,7 +23,7 @@ macro_rules! bugs {
 
         impl Bug {
             /// Every one.
-            pub const ALL: &[Self] = &[$(Self::$bug,)*];
+            const ALL: &[Self] = &[$(Self::$bug,)*];
 
             /// What it is called, and what it does.
             const fn words(self) -> (&'static str, &'static str) {
@@ -82,6 +82,33 @@ bugs! {
     FilterForgotten "filter-forgotten" "a watch that catches up receives events outside its range"
     FutureForgotten "future-forgotten" "who waits for a later revision is told at once"
     ImageUntold "image-untold" "what happened before an image came is never told"
+
+    // The API server. From here on the bugs are for the simulator of a Kubernetes cluster.
+    BoundAgain "bound-again" "a pod that has a node can be bound to another"
+    EvictionUncounted "eviction-uncounted" "an eviction takes nothing off its budget"
+    BacklogSkipped "backlog-skipped" "a watch that resumes misses what happened meanwhile"
+    FinalizersIgnored "finalizers-ignored" "a deletion does not wait for finalizers"
+
+    // The agents' machinery.
+    LeaseStolen "lease-stolen" "a candidate takes a lease that has not expired"
+    LeaderStays "leader-stays" "a leader that has lost its lease works on"
+    RelistKeepsDeleted "relist-keeps-deleted" "a new list leaves deleted objects in the cache"
+    OwnWritesUnseen "own-writes-unseen" "a controller decides again before its cache has its own writes"
+    NeverRetried "never-retried" "a key whose write failed is not queued again"
+
+    // The scheduler.
+    AssumedUncounted "assumed-uncounted" "a pod takes no room on its node while it is being bound"
+    EqualsPreempted "equals-preempted" "a pod preempts pods of its own priority"
+
+    // The controllers.
+    SurgeExceeded "surge-exceeded" "a rollout makes one pod more than maxSurge allows"
+    UnavailableExceeded "unavailable-exceeded" "a rollout ends one pod more than maxUnavailable allows"
+    OrdinalsUnordered "ordinals-unordered" "a StatefulSet does not wait for a pod before it makes the next"
+    JobOvershoots "job-overshoots" "a job keeps its parallelism when fewer completions are missing"
+    JobCountsTwice "job-counts-twice" "a job counts a pod that still has its finalizer"
+    DisruptedForgotten "disrupted-forgotten" "a budget counts pods as healthy whose eviction it has allowed"
+    OwnerUnverified "owner-unverified" "the garbage collector believes its cache that an owner is gone"
+    StrandedPodsStay "stranded-pods-stay" "the pods of a deleted node are never collected"
 }
 
 impl Display for Bug {
@@ -91,6 +118,12 @@ impl Display for Bug {
 }
 
 impl Bug {
+    /// Those that the simulator of the store's members must find.
+    pub const OF_STORE: &[Self] = Self::ALL.split_at(Self::BoundAgain as usize).0;
+
+    /// Those that the simulator of a Kubernetes cluster must find.
+    pub const OF_CLUSTER: &[Self] = Self::ALL.split_at(Self::BoundAgain as usize).1;
+
     /// What it does.
     #[must_use]
     pub fn what(self) -> &'static str {

@@ -84,6 +84,7 @@ async fn monitor(server: Arc<Server>, backend: Arc<Backend>) {
         let revision = outcome.ok();
         sleep(PAUSE).await;
         tokio::select! {
+            biased;
             () = sleep(if is_well { PERIOD } else { back_off }) => {}
             () = backend.contradicted.notified() => {}
             Some(()) = changed(&server, &backend, core("services"), revision) => back_off = PAUSE,

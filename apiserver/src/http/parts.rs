@@ -7,6 +7,7 @@ use kstore_objects::object::{self, Object};
 use kstore_objects::schema::conversion::{Kinded, convertible};
 use kstore_objects::schema::{self, TypeId};
 use kstore_objects::status::Status;
+use kstore_planted::{Bug, is_planted};
 use serde_json::{Value, json};
 
 use super::answer;
@@ -244,7 +245,7 @@ fn check_bindable(call: &Call<'_>, pod: &Object, uid: &str) -> Answer<()> {
         )));
     }
     let node = object::text(pod, &["spec", "nodeName"]);
-    if !node.is_empty() {
+    if !node.is_empty() && !is_planted(Bug::BoundAgain) {
         return Err(conflict(format!("pod {} is already assigned to node \"{node}\"", call.name)));
     }
     if !object::list(pod, &["spec", "schedulingGates"]).is_empty() {

@@ -2,6 +2,7 @@
 
 use kstore_objects::object::{self, Object};
 use kstore_objects::status::{Resource, Status};
+use kstore_planted::{Bug, is_planted};
 use serde_json::Value;
 
 use super::{Call, DryRun, RACES, Registry, metadata};
@@ -69,7 +70,7 @@ impl Registry {
         apply_propagation(&mut new, options.propagation);
         let grace = grace_of(call, options, old);
         let held = !metadata::finalizers(&new).is_empty() || call.kind.is_held(&new);
-        if grace == 0 && !held {
+        if grace == 0 && (!held || is_planted(Bug::FinalizersIgnored)) {
             return None;
         }
         let grace = if held && call.kind.grace(old).is_none() { 0 } else { grace };

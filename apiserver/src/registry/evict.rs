@@ -9,6 +9,7 @@ use std::sync::Arc;
 use kstore_objects::object::{self, Object};
 use kstore_objects::selector::labels::Selector;
 use kstore_objects::status::{Resource, Status};
+use kstore_planted::{Bug, is_planted};
 use serde_json::{Value, json};
 
 use super::delete::check_meant;
@@ -112,6 +113,9 @@ impl Registry {
         let taken = self.change(&own, Part::Status, |old| {
             check_allowed(old)?;
             let mut new = old.clone();
+            if is_planted(Bug::EvictionUncounted) {
+                return Ok(new);
+            }
             let allowed = number(old, "disruptionsAllowed") - 1;
             object::set(&mut new, &["status", "disruptionsAllowed"], allowed);
             if allowed == 0 {

@@ -29,6 +29,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use kstore_kinds::Kind;
+use kstore_planted::{Bug, is_planted};
 use tokio::sync::mpsc;
 
 use super::stored;
@@ -219,6 +220,7 @@ impl Feed {
             return None;
         }
         let missed = state.window.iter().filter(|event| event.revision > after);
+        let missed = missed.filter(|_| !is_planted(Bug::BacklogSkipped));
         let backlog = missed.filter(|event| event.is_in(&self.kind, &bucket)).cloned().collect();
         let (queue, receiver) = mpsc::channel(QUEUE);
         let number = state.next;

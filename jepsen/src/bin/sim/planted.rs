@@ -11,7 +11,7 @@ const SHOWN: usize = 110;
 /// Prints which seed finds the bug, or each one of "all"; whether none was missed.
 pub(crate) fn find(name: &str, threads: u64, seeds: &[u64], fixed: &Fixed) -> Result<bool, String> {
     let bugs = match name {
-        "all" => Bug::ALL.to_vec(),
+        "all" => Bug::OF_STORE.to_vec(),
         name => vec![name.parse()?],
     };
     // A bug may show as a panic, which is told in the table.
