@@ -1,30 +1,115 @@
-//! The agents of a cluster as plain clients of its REST API: scheduler, controllers, hollow nodes.
+//! The agents of a cluster as plain clients of its REST API: this crate puts them together and runs them.
 //!
-//! All of them are one loop (`engine`) over one picture of the cluster (`world`), in which each
-//! agent (`controllers`, `scheduler`, `hollow`) is two pure functions: which keys a change concerns,
-//! and what to do about a key. `run` puts them together; `objects` are questions that several ask.
-//!
-//! ```text
-//!   watch ──► world ──► queue ──► decide(&World, key, now) ──► writes by REST ──► world
-//! ```
-//!
-//! Nothing here knows how the server stores anything; any server of the Kubernetes API will do.
-//!
-//! Invariant: a decision reads the world and the time, and nothing else; all effects are values
-//! (`engine::action`) that `engine::writer` carries out.
+//! What they share is in `machinery`; `scheduler`, `controllers` and `hollow` are the agents. Nothing here knows how the
+//! server stores anything; any server of the Kubernetes API will do.
 
-mod controllers;
-mod engine;
-mod hollow;
-mod objects;
-mod run;
-mod scheduler;
-#[cfg(test)]
-mod testing;
-mod world;
+use futures_util::future::{BoxFuture, pending, select_all};
+use kstore_agent_machinery::{Agent, leader};
 
-pub use hollow::HollowOptions;
-pub use run::{
-    Agents, ControllerOptions, Error, Leadership, Running, run, run_controllers, run_hollow,
-    run_scheduler,
-};
+pub use kstore_agent_machinery::metrics::Metrics;
+pub use kstore_agent_machinery::{Clock, Surroundings, flags};
+pub use kstore_controllers::{self as controllers, ControllerOptions};
+pub use kstore_hollow::{self as hollow, HollowOptions};
+pub use kstore_scheduler::{self as scheduler, SchedulerOptions};
+
+/// Whether other processes may run the same agents.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Leadership {
+    /// No other process does.
+    #[default]
+    Alone,
+    /// Each agent but the nodes works while it holds its lease.
+    Elected {
+        /// Unique among the candidates.
+        identity: String,
+    },
+}
+
+/// Agents that are run together.
+#[derive(Clone, Debug, Default)]
+pub struct Agents {
+    /// The scheduler.
+    pub scheduler: Option<SchedulerOptions>,
+    /// The controller manager.
+    pub controllers: Option<ControllerOptions>,
+    /// Hollow nodes.
+    pub hollow: Vec<HollowOptions>,
+    /// Whether they stand for election.
+    pub leadership: Leadership,
+}
+
+/// Why agents cannot go on.
+#[derive(Debug)]
+pub enum Error {
+    /// Their options are wrong.
+    Options(String),
+    /// The lease of this name is held by somebody else by now, or could not be renewed in time.
+    LostLeadership(&'static str),
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Options(why) => f.write_str(why),
+            Self::LostLeadership(lease) => write!(f, "lost the lease {lease}"),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// Agents at work; dropping this ends all their tasks.
+pub type Running = BoxFuture<'static, Result<(), Error>>;
+
+/// Runs agents until `until` is ready. Those that need no election share their watches.
+#[must_use]
+pub fn run(
+    surroundings: Surroundings,
+    agents: Agents,
+    until: impl Future<Output = ()> + Send + 'static,
+) -> Running {
+    Box::pin(async move {
+        let mut parts = parts(&surroundings, agents).map_err(Error::Options)?;
+        parts.push(Box::pin(async move {
+            until.await;
+            Ok(())
+        }));
+        select_all(parts).await.0
+    })
+}
+
+fn parts(surroundings: &Surroundings, agents: Agents) -> Result<Vec<Running>, String> {
+    let singletons = [
+        agents.scheduler.map(|options| scheduler::agent(&options, &surroundings.metrics)),
+        agents.controllers.map(|options| controllers::agent(&options)),
+    ];
+    let mut parts: Vec<Running> = Vec::new();
+    let mut together = Vec::new();
+    for agent in singletons.into_iter().flatten() {
+        match &agents.leadership {
+            Leadership::Alone => together.push(agent?),
+            Leadership::Elected { identity } => {
+                parts.push(Box::pin(lead(surroundings.clone(), agent?, identity.clone())))
+            }
+        }
+    }
+    if !agents.hollow.is_empty() {
+        together.push(hollow::agent(agents.hollow));
+    }
+    let together = kstore_agent_machinery::run(surroundings.clone(), together);
+    parts.push(Box::pin(async move {
+        together.await;
+        pending().await
+    }));
+    Ok(parts)
+}
+
+/// Runs an agent for as long as it holds its lease.
+async fn lead(surroundings: Surroundings, agent: Agent, identity: String) -> Result<(), Error> {
+    let held = leader::acquire(&surroundings, agent.program, identity).await;
+    tokio::select! {
+        biased;
+        lease = held.keep() => Err(Error::LostLeadership(lease)),
+        () = kstore_agent_machinery::run(surroundings, vec![agent]) => Ok(()),
+    }
+}

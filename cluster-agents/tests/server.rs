@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
 use http::Request;
-use kstore_cluster_agents::{ControllerOptions, Leadership, run_controllers, run_scheduler};
+use kstore_cluster_agents::{Agents, ControllerOptions, SchedulerOptions, Surroundings, run};
 use kstore_kubernetes_client::{Answer, Body, Client, Error, Transport};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
@@ -99,6 +99,10 @@ fn node() -> Value {
            "status": {"allocatable": {"cpu": "4", "memory": "4Gi", "pods": "10"}}})
 }
 
+fn scheduler() -> Agents {
+    Agents { scheduler: Some(SchedulerOptions::default()), ..Agents::default() }
+}
+
 const BINDING: &str = "POST /api/v1/namespaces/default/pods/p/binding";
 
 #[tokio::test]
@@ -116,7 +120,7 @@ async fn a_binding_that_fails_is_tried_again_and_then_told() {
         _ => (201, json!({})),
     };
     let until = log.clone().wait_for("POST /api/v1/namespaces/default/events", 1);
-    let ended = run_scheduler(client(&log, Arc::new(handler)), Leadership::Alone, until).await;
+    let ended = run(Surroundings::of(client(&log, Arc::new(handler))), scheduler(), until).await;
     assert!(ended.is_ok());
     assert_eq!(log.count(BINDING), 2);
 }
@@ -139,7 +143,7 @@ async fn a_watch_that_has_expired_makes_a_new_list() {
         }
     };
     let until = log.clone().wait_for("GET /api/v1/pods", 4);
-    let ended = run_scheduler(client(&log, Arc::new(handler)), Leadership::Alone, until).await;
+    let ended = run(Surroundings::of(client(&log, Arc::new(handler))), scheduler(), until).await;
     assert!(ended.is_ok());
     assert_eq!(log.count("GET /api/v1/pods?limit"), 2, "{:?}", log.asked.lock());
 }
@@ -159,6 +163,11 @@ async fn kinds_that_are_not_served_hold_nobody_up() {
     let until = log.clone().wait_for("POST /api/v1/namespaces/a/serviceaccounts", 1);
     let options = ControllerOptions::default();
     let client = client(&log, Arc::new(handler));
-    let ended = run_controllers(client, options, Leadership::Alone, until).await;
+    let ended = run(
+        Surroundings::of(client),
+        Agents { controllers: Some(options), ..Agents::default() },
+        until,
+    )
+    .await;
     assert!(ended.is_ok());
 }

@@ -104,10 +104,20 @@ impl From<json::Mismatch> for Error {
     }
 }
 
+/// The part of a control plane that sends a request. Transports find it among the request's extensions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Actor {
+    /// The upstream program whose work it does, such as `kube-scheduler`. Servers record it as the manager of fields.
+    pub program: &'static str,
+    /// The service account in `kube-system` that upstream has for this work, if any.
+    pub account: Option<&'static str>,
+}
+
 /// A handle to a server; clones share its connections.
 #[derive(Clone)]
 pub struct Client {
     transport: Arc<dyn Transport>,
+    actor: Option<Actor>,
 }
 
 impl std::fmt::Debug for Client {
@@ -128,7 +138,19 @@ impl Client {
     /// A client of whoever answers.
     #[must_use]
     pub fn over(transport: Arc<dyn Transport>) -> Self {
-        Self { transport }
+        Self { transport, actor: None }
+    }
+
+    /// The same server and connections, for requests of one actor.
+    #[must_use]
+    pub fn acting_as(&self, actor: Actor) -> Self {
+        Self { transport: Arc::clone(&self.transport), actor: Some(actor) }
+    }
+
+    /// What carries its requests.
+    #[must_use]
+    pub fn transport(&self) -> &Arc<dyn Transport> {
+        &self.transport
     }
 
     /// A client of the same server whose requests share one new connection, if the server speaks HTTP/2. It is for
@@ -148,7 +170,14 @@ impl Client {
     ///
     /// # Errors
     /// When the server cannot be reached.
-    pub async fn send(&self, request: Request<Vec<u8>>) -> Result<Answer, Error> {
+    pub async fn send(&self, mut request: Request<Vec<u8>>) -> Result<Answer, Error> {
+        let mut agent = concat!("kstore/", env!("CARGO_PKG_VERSION")).to_owned();
+        if let Some(actor) = self.actor {
+            agent = format!("{}/v1.36 {agent}", actor.program);
+            request.extensions_mut().insert(actor);
+        }
+        let agent = agent.parse().expect("the names of programs are plain words");
+        request.headers_mut().insert(http::header::USER_AGENT, agent);
         let answer = self.transport.send(request.map(Bytes::from));
         timeout(ANSWER_MOST, answer).await.unwrap_or_else(|_| Err(late()))
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _};
-use http::header::{AUTHORIZATION, HeaderValue, USER_AGENT};
+use http::header::{AUTHORIZATION, HeaderValue};
 use http::{Request, Uri};
 use http_body_util::{BodyExt as _, Full};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -99,8 +99,6 @@ impl Remote {
         let address = format!("{}{}", self.server, request.uri());
         *request.uri_mut() =
             address.parse().map_err(|error| Error::Broken(format!("{address}: {error}")))?;
-        let agent = concat!("kstore/", env!("CARGO_PKG_VERSION"));
-        request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(agent));
         if let Some(header) = self.authorization()? {
             request.headers_mut().insert(AUTHORIZATION, header);
         }

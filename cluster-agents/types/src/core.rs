@@ -31,8 +31,8 @@ pub use service::{
     LoadBalancerStatus, Service, ServicePort, ServiceSpec, ServiceStatus,
 };
 pub use status::{
-    ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStatus, HostIP,
-    PodCondition, PodIP, PodStatus,
+    ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
+    ContainerStatus, HostIP, PodCondition, PodIP, PodStatus,
 };
 pub use volume::{
     AttachedVolume, CSIPersistentVolumeSource, EphemeralVolumeSource, ModifyVolumeStatus,

@@ -79,7 +79,10 @@ impl<T: Field> Field for Box<T> {
 impl<T: Field + Default> Field for Vec<T> {
     fn read(&mut self, text: &str) -> Result<(), Mismatch> {
         self.clear();
-        for (at, item) in json::items(text)?.enumerate() {
+        let items = json::items(text)?;
+        // Most lists have one item, and caches keep them for long.
+        self.reserve_exact(items.size_hint().0);
+        for (at, item) in items.enumerate() {
             let mut value = T::default();
             if !is_null(item) {
                 value.read(item).map_err(|why| why.within(&at.to_string()))?;

@@ -54,6 +54,7 @@ record! {
     ContainerStatus {
         name: String = "name",
         state: Option<ContainerState> = "state",
+        last_state: Option<Box<ContainerState>> = "lastState",
         ready: bool = "ready",
         restart_count: i32 = "restartCount",
         image: String = "image",
@@ -66,8 +67,14 @@ record! {
 
     /// Whether a container runs or has ended.
     ContainerState {
+        waiting: Option<Box<ContainerStateWaiting>> = "waiting",
         running: Option<ContainerStateRunning> = "running",
         terminated: Option<ContainerStateTerminated> = "terminated",
+    }
+
+    /// It has yet to start, or to start again.
+    ContainerStateWaiting {
+        reason: Option<String> = "reason",
     }
 
     /// It runs.

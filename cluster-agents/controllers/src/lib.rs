@@ -1,0 +1,15 @@
+//! The controllers of upstream's controller manager, by area. `catalogue` lists them under upstream's names.
+
+mod catalogue;
+mod options;
+
+mod cleanup;
+mod identity;
+mod network;
+mod nodes;
+mod policy;
+mod storage;
+mod workloads;
+
+pub use catalogue::agent;
+pub use options::{ControllerOptions, FLAGS};
