@@ -3,11 +3,14 @@
 //! What they share is in `machinery`; `scheduler`, `controllers` and `hollow` are the agents. Nothing here knows how the
 //! server stores anything; any server of the Kubernetes API will do.
 
+mod accounts;
+
 use futures_util::future::{BoxFuture, pending, select_all};
 use kstore_agent_machinery::{Agent, leader};
 
+pub use accounts::with_service_accounts;
 pub use kstore_agent_machinery::metrics::Metrics;
-pub use kstore_agent_machinery::{Clock, Surroundings, flags};
+pub use kstore_agent_machinery::{Clock, Surroundings, flags, is_in_engine};
 pub use kstore_controllers::{self as controllers, ControllerOptions};
 pub use kstore_hollow::{self as hollow, HollowOptions};
 pub use kstore_scheduler::{self as scheduler, SchedulerOptions};

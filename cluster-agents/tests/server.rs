@@ -6,8 +6,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
 use http::Request;
-use kstore_cluster_agents::{Agents, ControllerOptions, SchedulerOptions, Surroundings, run};
-use kstore_kubernetes_client::{Answer, Body, Client, Error, Transport};
+use kstore_cluster_agents::{
+    Agents, ControllerOptions, SchedulerOptions, Surroundings, run, with_service_accounts,
+};
+use kstore_kubernetes_client::{Actor, Answer, Body, Client, Error, Transport};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
@@ -170,4 +172,22 @@ async fn kinds_that_are_not_served_hold_nobody_up() {
     )
     .await;
     assert!(ended.is_ok());
+}
+
+#[tokio::test]
+async fn a_controller_writes_as_its_service_account_which_is_made_if_it_is_missing() {
+    const ACCOUNTS: &str = "POST /api/v1/namespaces/kube-system/serviceaccounts";
+    let (own, anonymous) = (Log::default(), Log::default());
+    let seen = own.clone();
+    let handler = Arc::new(move |_: &str, _: &str, _: &Value| match seen.count(ACCOUNTS) {
+        0 => failure(404, "NotFound"),
+        _ => (201, json!({"status": {"token": "t"}})),
+    });
+    let client = with_service_accounts(client(&own, handler.clone()), client(&anonymous, handler));
+    let client = client.acting_as(Actor { program: "test", account: Some("job-controller") });
+    for _ in 0..2 {
+        client.text(Request::post("/write").body(Vec::new()).unwrap()).await.unwrap();
+    }
+    assert_eq!(own.count(ACCOUNTS), 3, "a token in vain, the account, one token for both writes");
+    assert_eq!((own.count("POST /write"), anonymous.count("POST /write")), (0, 2));
 }

@@ -16,6 +16,16 @@ use crate::{Controller, Surroundings};
 /// Deltas that wait for an engine; then watches are read more slowly.
 const DELTAS: usize = 4096;
 
+tokio::task_local! {
+    static ENGINE: ();
+}
+
+/// Whether the caller runs inside an engine, where a panic spoils nothing but the agents' own state.
+#[must_use]
+pub fn is_in_engine() -> bool {
+    ENGINE.try_with(|()| ()).is_ok()
+}
+
 /// Controllers that share a task and a world.
 #[derive(Debug)]
 pub struct Agent {
@@ -78,7 +88,7 @@ fn start(surroundings: &Surroundings, agents: Vec<Agent>) -> JoinSet<()> {
             ));
         }
         let recorder = Recorder::start(surroundings, agent.program, &mut tasks);
-        tasks.spawn(Engine::new(surroundings, recorder, agent).run(deltas));
+        tasks.spawn(ENGINE.scope((), Engine::new(surroundings, recorder, agent).run(deltas)));
     }
     for (kind, (selector, subscribers)) in watches {
         tasks.spawn(informer::follow(client.clone(), kind, selector, subscribers));

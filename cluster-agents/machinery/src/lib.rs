@@ -25,6 +25,6 @@ mod surroundings;
 pub mod watch;
 pub mod world;
 
-pub use agent::{Agent, run};
+pub use agent::{Agent, is_in_engine, run};
 pub use controller::{BackOff, Controller, Keys, Logic, Rank};
 pub use surroundings::{Clock, Surroundings};

@@ -8,7 +8,6 @@
 //!                                              files, shared (keys, certificates, kubeconfigs)
 //! ```
 
-mod agent_flags;
 mod agents;
 mod alone;
 mod files;
@@ -19,7 +18,7 @@ mod local;
 mod serve;
 mod shared;
 
-pub(crate) use agents::{Agent, Agents, config_of, run_alone};
+pub(crate) use agents::{Agent, Embedded, config_of, run_alone};
 pub(crate) use alone::{Program, run_api_server};
 pub(crate) use files::Maker;
 pub(crate) use local::LocalStorage;
@@ -27,6 +26,6 @@ pub(crate) use serve::{ApiConfig, ApiHost, ApiServer, OwnKeys};
 
 /// The help of each command.
 pub(crate) fn helps() -> Vec<(&'static str, String)> {
-    let agents = Agent::ALL.into_iter().map(|agent| (agent.name(), agent_flags::help(agent)));
+    let agents = Agent::ALL.into_iter().map(|agent| (agent.name(), agent.help()));
     [("apiserver", alone::HELP.to_owned())].into_iter().chain(agents).collect()
 }

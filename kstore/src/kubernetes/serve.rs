@@ -91,7 +91,7 @@ pub(crate) struct ApiHost {
 pub(crate) struct ApiServer {
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<()>>,
-    server: Arc<Server>,
+    pub(crate) server: Arc<Server>,
     pub(crate) address: SocketAddr,
 }
 

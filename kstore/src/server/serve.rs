@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::kubernetes::{Agents, ApiHost, ApiServer, LocalStorage};
+use crate::kubernetes::{ApiHost, ApiServer, Embedded, LocalStorage};
 
 use super::compactor;
 use super::config::Config;
@@ -161,7 +161,7 @@ async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
 #[derive(Default)]
 struct Kubernetes {
     api_server: Option<ApiServer>,
-    agents: Option<Agents>,
+    agents: Option<Embedded>,
 }
 
 impl Kubernetes {
@@ -192,16 +192,14 @@ impl Kubernetes {
         tracing::info!(address = %started.address, "the API server listens");
         started.ready().await;
         if config.agents {
-            self.agents = Some(Agents::start(&api.dir).await?);
+            self.agents = Some(Embedded::start(Arc::clone(&started.server), &api.dir)?);
             greeting::greet(config, started.address).await;
         }
         Ok(())
     }
 
     async fn end(self) {
-        if let Some(agents) = self.agents {
-            agents.end();
-        }
+        drop(self.agents);
         if let Some(api_server) = self.api_server {
             api_server.end().await;
         }

@@ -1,0 +1,180 @@
+//! The commands that run one agent as a process of its own; `embedded` has all of them in the API server's process.
+
+mod embedded;
+mod flags;
+mod monitor;
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use clap::ArgMatches;
+use clap::error::ErrorKind;
+use kstore_cluster_agents::{
+    Agents, Leadership, Surroundings, controllers, hollow, scheduler, with_service_accounts,
+};
+use kstore_host::Random as _;
+use kstore_host::os::{OsDisk, OsRandom};
+use kstore_kubernetes_client::{Client, Config, Credentials};
+use kstore_objects::schema::yaml;
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tracing::level_filters::LevelFilter;
+
+pub(crate) use embedded::Embedded;
+
+use super::files::read_named;
+use crate::server::logs::{self, Logs};
+use flags::{PROCESS, Process};
+
+/// An agent that is a process of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Agent {
+    Scheduler,
+    ControllerManager,
+    Hollow,
+}
+
+impl Agent {
+    pub(super) const ALL: [Self; 3] = [Self::Scheduler, Self::ControllerManager, Self::Hollow];
+
+    /// Its command, and the name of its kubeconfig.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Scheduler => "scheduler",
+            Self::ControllerManager => "controller-manager",
+            Self::Hollow => "hollow",
+        }
+    }
+
+    /// The agent that a word names.
+    pub(crate) fn named(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|agent| agent.name() == word)
+    }
+
+    fn purpose(self) -> &'static str {
+        match self {
+            Self::Scheduler => "Chooses a node for every pod that has none.",
+            Self::ControllerManager => {
+                "The controllers: they make pods for workloads, endpoints for services, accounts for\n\
+                 namespaces, bind volumes, and delete what has lost its owner."
+            }
+            Self::Hollow => {
+                "Nodes for tests: pods get as far as Running there, but no container is started."
+            }
+        }
+    }
+
+    fn flags(self) -> Vec<flags::Line> {
+        let own = match self {
+            Self::Scheduler => flags::lines(scheduler::FLAGS),
+            Self::ControllerManager => flags::lines(controllers::FLAGS),
+            Self::Hollow => flags::lines(hollow::FLAGS),
+        };
+        [flags::lines(PROCESS), own].concat()
+    }
+
+    /// This agent with the options that its flags give.
+    fn configured(self, given: &ArgMatches) -> Result<Agents, String> {
+        let mut agents = Agents::default();
+        match self {
+            Self::Scheduler => agents.scheduler = Some(flags::options(scheduler::FLAGS, given)?),
+            Self::ControllerManager => {
+                agents.controllers = Some(flags::options(controllers::FLAGS, given)?)
+            }
+            Self::Hollow => agents.hollow = flags::options(hollow::FLAGS, given)?.nodes(),
+        }
+        Ok(agents)
+    }
+
+    pub(super) fn help(self) -> String {
+        let (name, purpose, flags) = (self.name(), self.purpose(), flags::listed(&self.flags()));
+        format!(
+            "usage: kstore {name} --kubeconfig FILE [flags]\n\
+             \n\
+             {purpose}\n\
+             It works on any Kubernetes API server.\n\
+             \n\
+             {flags}\n\
+             example: beside kstore server --data-dir data --secure-port 6443\n\
+             \x20 kstore {name} --kubeconfig data/pki/{name}.kubeconfig\n"
+        )
+    }
+}
+
+/// Runs an agent until a signal. `words` are the program's name and the flags.
+pub(crate) fn run_alone(agent: Agent, words: &[std::ffi::OsString]) -> ExitCode {
+    let given = match flags::parse(agent.name(), &agent.flags(), agent.help(), words) {
+        Ok(given) => given,
+        Err(help) if help.kind() == ErrorKind::DisplayHelp => {
+            return crate::print(&help.to_string());
+        }
+        Err(why) => {
+            crate::complain(why.to_string().trim_end());
+            return ExitCode::from(2);
+        }
+    };
+    match run(agent, &given) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(why) => {
+            crate::complain(&format!("kstore {}: {why}", agent.name()));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(agent: Agent, given: &ArgMatches) -> Result<(), String> {
+    let (process, agents) = (flags::options(PROCESS, given)?, agent.configured(given)?);
+    let level = process.log_level.unwrap_or(LevelFilter::INFO);
+    logs::start(&Logs { level, json: None, outputs: Vec::new() })?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    runtime.map_err(|error| format!("start threads: {error}"))?.block_on(serve(process, agents))
+}
+
+async fn serve(process: Process, mut agents: Agents) -> Result<(), String> {
+    let config = config_of(&process.kubeconfig)?;
+    if let Some(options) = &mut agents.controllers {
+        options.root_ca = options.root_ca.take().or_else(|| config.authorities.clone());
+    }
+    if process.leader_elect.unwrap_or(true) {
+        agents.leadership = Leadership::Elected { identity: identity() };
+    }
+    let mut client = Client::new(&config)?;
+    if process.use_accounts {
+        let anonymous = Config { identity: None, credentials: Credentials::Nothing, ..config };
+        client = with_service_accounts(client, Client::new(&anonymous)?);
+    }
+    let surroundings = Surroundings::of(client);
+    if let Some(address) = process.metrics_address {
+        let listener = TcpListener::bind(address).await;
+        let listener = listener.map_err(|error| format!("listen on {address}: {error}"))?;
+        tokio::spawn(monitor::serve(listener, surroundings.metrics.clone()));
+    }
+    kstore_cluster_agents::run(surroundings, agents, stopped()?)
+        .await
+        .map_err(|error| error.to_string())
+}
+
+/// Who this process is to others that want to lead.
+fn identity() -> String {
+    format!("kstore-{}-{:016x}", std::process::id(), OsRandom.next_u64())
+}
+
+/// Ends when this process is told to stop.
+pub(super) fn stopped() -> Result<impl Future<Output = ()> + Send, String> {
+    let open = |kind| signal(kind).map_err(|error| format!("listen for signals: {error}"));
+    let (mut terminate, mut interrupt) =
+        (open(SignalKind::terminate())?, open(SignalKind::interrupt())?);
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    })
+}
+
+/// Reads a kubeconfig.
+pub(crate) fn config_of(path: &Path) -> Result<Config, String> {
+    let (file, _) = yaml::parse(read_named(&OsDisk, path)?.as_bytes())?;
+    let dir = path.parent().unwrap_or(Path::new(""));
+    Config::of_kubeconfig(&file, dir).map_err(|why| format!("read {}: {why}", path.display()))
+}
