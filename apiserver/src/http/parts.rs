@@ -14,7 +14,7 @@ use super::answer;
 use super::resource::{Incoming, success_status};
 use crate::auth::lookup::Answer;
 use crate::auth::token_request::{self, TokenQuestion};
-use crate::registry::{Call, DeleteOptions, DryRun, Noted, Part, Patch};
+use crate::registry::{Call, DeleteOptions, DryRun, Part, Patch};
 
 const SCALE: Kinded<'static> = Kinded { group: "autoscaling", version: "v1", kind: "Scale" };
 const BINDING: Kinded<'static> = Kinded { group: "", version: "v1", kind: "Binding" };
@@ -95,20 +95,19 @@ impl Incoming<'_> {
         let node = object::text(&binding, &["target", "name"]).to_owned();
         let uid = object::uid(&binding).to_owned();
         let now = schema::time::format(self.server.registry.now()).unwrap_or_default();
-        let call = Call { is_admitted: true, noted: Noted::Nobody, ..*call };
-        let changed = self.server.registry.change(&call, Part::Whole, |old| {
-            check_bindable(&call, old, &uid)?;
-            let mut pod = old.clone();
-            object::set(&mut pod, &["spec", "nodeName"], node.clone());
+        let changed = self.server.registry.amend(call, |pod| {
+            check_bindable(call, pod, &uid)?;
+            object::set(pod, &["spec", "nodeName"], node.clone());
+            object::remove(pod, &["status", "nominatedNodeName"]);
             // Among its labels are those that say where the node stands.
             for name in ["annotations", "labels"] {
                 let added = object::map(&binding, &["metadata", name]).cloned().unwrap_or_default();
                 if !added.is_empty() {
-                    object::map_mut(&mut pod, &["metadata", name]).extend(added);
+                    object::map_mut(pod, &["metadata", name]).extend(added);
                 }
             }
-            schedule(&mut pod, &now);
-            Ok(pod)
+            schedule(pod, &now);
+            Ok(())
         });
         changed.await?;
         let mut status = success_status();

@@ -131,6 +131,27 @@ impl Registry {
         Err(call.modified())
     }
 
+    /// Changes an object in place for an act that has been admitted, such as a binding. Of the result only the metadata is
+    /// validated, and nothing is defaulted, noted or charged.
+    pub(crate) async fn amend(&self, call: &Call<'_>, mut amend: impl FnMut(&mut Object) -> Answer<()> + Send) -> Answer<()> {
+        for _ in 0..RACES {
+            let Stored { key, value, mod_revision: expected, lease, .. } = self.stored(call).await?;
+            let _turn = self.turn_for(call, value.len()).await;
+            let mut object = self.decode(call.kind, &value, expected).await?;
+            amend(&mut object)?;
+            let mut errors = FieldErrors::default();
+            meta::validate(&object, call.kind, &mut errors);
+            invalid_if(call.kind, &object, &errors)?;
+            let value = Some(self.encode(call.kind, &mut object).await?);
+            drop(object);
+            let writes = vec![Guarded { key, expected, value, lease }];
+            if call.dry_run == DryRun::Yes || matches!(self.write(call, writes).await?, Written::Done { .. }) {
+                return Ok(());
+            }
+        }
+        Err(call.modified())
+    }
+
     /// Admits `new`, and writes it where `current` stands.
     async fn replace(
         &self,
@@ -305,7 +326,7 @@ fn check_change(kind: &Kind, part: Part, new: &Object, old: &Object) -> Answer<V
     match part {
         Part::Status => warnings = kind.validate_status_update(new, old, &mut errors),
         Part::Named(name) => kind.validate_part(name, new, old, &mut errors),
-        // Who makes a whole object may change what updates must not: a binding sets the node.
+        // Who makes a whole object may change what updates must not.
         Part::Whole => kind.validate(new, &mut errors),
         Part::Main => {
             kind.validate(new, &mut errors);
