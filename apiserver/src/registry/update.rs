@@ -133,9 +133,14 @@ impl Registry {
 
     /// Changes an object in place for an act that has been admitted, such as a binding. Of the result only the metadata is
     /// validated, and nothing is defaulted, noted or charged.
-    pub(crate) async fn amend(&self, call: &Call<'_>, mut amend: impl FnMut(&mut Object) -> Answer<()> + Send) -> Answer<()> {
+    pub(crate) async fn amend(
+        &self,
+        call: &Call<'_>,
+        mut amend: impl FnMut(&mut Object) -> Answer<()> + Send,
+    ) -> Answer<()> {
         for _ in 0..RACES {
-            let Stored { key, value, mod_revision: expected, lease, .. } = self.stored(call).await?;
+            let Stored { key, value, mod_revision: expected, lease, .. } =
+                self.stored(call).await?;
             let _turn = self.turn_for(call, value.len()).await;
             let mut object = self.decode(call.kind, &value, expected).await?;
             amend(&mut object)?;
@@ -145,7 +150,9 @@ impl Registry {
             let value = Some(self.encode(call.kind, &mut object).await?);
             drop(object);
             let writes = vec![Guarded { key, expected, value, lease }];
-            if call.dry_run == DryRun::Yes || matches!(self.write(call, writes).await?, Written::Done { .. }) {
+            if call.dry_run == DryRun::Yes
+                || matches!(self.write(call, writes).await?, Written::Done { .. })
+            {
                 return Ok(());
             }
         }

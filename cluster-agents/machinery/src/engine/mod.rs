@@ -137,7 +137,7 @@ impl Engine {
         for (number, line) in self.lines.iter_mut().enumerate() {
             for _ in 0..DECISIONS_AT_ONCE {
                 let Some(key) = line.pop(begun) else { break };
-                let decision = line.decide(&self.world, &key, self.clock.now());
+                let decision = line.decide(&self.world, &key, self.clock.now(), begun);
                 if decision.steps.is_empty() {
                     line.finish(&key, decision.next, begun, self.origin.elapsed());
                     self.world.note_failure(line.controller.name, &key, None);

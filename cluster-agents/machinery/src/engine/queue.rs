@@ -57,6 +57,8 @@ pub(crate) struct Queue {
     ready: BTreeSet<(Rank, u64, Key)>,
     waiting: BTreeSet<(Duration, Key)>,
     arrivals: u64,
+    /// Keys whose last decision was costly, and until when they are not given again.
+    resting: BTreeMap<Key, Duration>,
 }
 
 impl Queue {
@@ -67,6 +69,7 @@ impl Queue {
             ready: BTreeSet::new(),
             waiting: BTreeSet::new(),
             arrivals: 0,
+            resting: BTreeMap::new(),
         }
     }
 
@@ -77,7 +80,7 @@ impl Queue {
         if entry.busy {
             entry.dirty = true;
         } else if entry.ready.is_none() {
-            let due = entry.not_before;
+            let due = entry.not_before.max(self.resting.get(&key).copied().unwrap_or_default());
             entry.due = due.max(now);
             self.place(key, if due > now { Some(due) } else { None });
         }
@@ -103,7 +106,7 @@ impl Queue {
         let dirty = std::mem::take(&mut entry.dirty);
         entry.not_before = Duration::ZERO;
         let due = match next {
-            Next::Idle | Next::After(_) if dirty => Some(now),
+            Next::Idle | Next::After(_) if dirty => self.resting.get(key).copied().max(Some(now)),
             Next::Idle => None,
             Next::After(wait) => Some(now + wait.min(WAIT_MOST)),
             Next::Failed => {
@@ -135,6 +138,12 @@ impl Queue {
         } else {
             Some(Duration::ZERO)
         }
+    }
+
+    /// Changes do not make a key ready before `until`.
+    pub(crate) fn rest(&mut self, key: &Key, until: Duration, now: Duration) {
+        self.resting.retain(|_, until| *until > now);
+        self.resting.insert(key.clone(), until);
     }
 
     /// How many keys are ready.
@@ -241,6 +250,15 @@ mod tests {
         queue.add(key("a"), (0, 0), ms(1));
         assert_eq!(queue.pop(ms(4)), None);
         assert_eq!(queue.pop(ms(5)), Some(key("a")));
+    }
+
+    #[test]
+    fn changes_of_a_resting_key_are_gathered() {
+        let mut queue = queue();
+        queue.rest(&key("a"), ms(20), ms(0));
+        queue.add(key("a"), (0, 0), ms(1));
+        assert_eq!(queue.pop(ms(19)), None);
+        assert_eq!(queue.pop(ms(20)), Some(key("a")));
     }
 
     #[test]
