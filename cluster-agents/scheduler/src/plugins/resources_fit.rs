@@ -1,0 +1,104 @@
+//! `NodeResourcesFit`: a node must have room for a pod's requests.
+
+use kstore_agent_machinery::world::World;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::Built;
+use super::resource_scores::Strategy;
+use crate::config;
+use crate::plugin::{Cycle, Event, Hint, Plugin, PreFilter, Rejection};
+use crate::rejection::{Code, Reasons, insufficient};
+use crate::snapshot::resources::{PODS, Resources};
+use crate::snapshot::{NodeInfo, PodInfo, node};
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+struct Args {
+    ignored_resources: Vec<String>,
+    ignored_resource_groups: Vec<String>,
+    scoring_strategy: Strategy,
+}
+
+struct NodeResourcesFit {
+    args: Args,
+    /// The requests of this cycle's pod, without the ignored ones.
+    wanted: Resources,
+}
+
+pub(super) fn build(args: &Value) -> Built {
+    let mut args: Args = config::parse(args)?;
+    args.scoring_strategy.complete()?;
+    Ok(Box::new(NodeResourcesFit { args, wanted: Resources::default() }))
+}
+
+impl NodeResourcesFit {
+    fn wanted_by(&self, pod: &PodInfo) -> Resources {
+        let mut wanted = pod.requests.clone();
+        wanted.scalars.retain(|name, _| !self.ignores(name));
+        wanted
+    }
+
+    /// Only extended resources can be ignored.
+    fn ignores(&self, resource: &str) -> bool {
+        let Some((group, _)) = resource.split_once('/') else { return false };
+        !group.ends_with("kubernetes.io")
+            && (self.args.ignored_resources.iter().any(|ignored| ignored == resource)
+                || self.args.ignored_resource_groups.iter().any(|ignored| ignored == group))
+    }
+}
+
+impl Plugin for NodeResourcesFit {
+    fn hint<'a>(&'a self, _world: &'a World, event: Event<'a>) -> Hint<'a> {
+        match event {
+            Event::Pod { new: None, .. } => Hint::Everybody,
+            Event::Pod { old: Some(old), new: Some(new) } if old.requests != new.requests => {
+                Hint::those(|pod| old.requests.exceeds(&new.requests, &pod.requests))
+            }
+            Event::Node { old, new: Some(new) } => {
+                let before = old.map(node::allocatable).unwrap_or_default();
+                Hint::those(move |pod| {
+                    let wanted = self.wanted_by(pod);
+                    new.allocatable.exceeds(&before, &wanted)
+                        && !wanted.exceeds(&new.allocatable, &wanted)
+                })
+            }
+            _ => Hint::Nobody,
+        }
+    }
+
+    fn pre_filter(&mut self, cycle: &Cycle<'_>) -> PreFilter {
+        self.wanted = self.wanted_by(cycle.pod);
+        PreFilter::Filter
+    }
+
+    #[inline]
+    fn filter(&mut self, _cycle: &Cycle<'_>, node: &NodeInfo) -> Result<(), Rejection> {
+        let (wanted, has, used) = (&self.wanted, &node.allocatable, &node.requested);
+        let short =
+            std::array::from_fn(|at| wanted.basic[at] > (has.basic[at] - used.basic[at]).max(0));
+        let mut fits = !short.contains(&true);
+        if fits && wanted.scalars.is_empty() {
+            return Ok(());
+        }
+        let mut reasons = Reasons::Insufficient(short);
+        let mut is_too_small = (0..PODS).any(|at| wanted.basic[at] > has.basic[at]);
+        let mut texts = Vec::new();
+        for (name, &amount) in &wanted.scalars {
+            if amount > has.scalar(name) - used.scalar(name) {
+                texts.push(insufficient(name));
+                is_too_small |= amount > has.scalar(name);
+            }
+        }
+        if !texts.is_empty() {
+            texts.extend(reasons.texts());
+            (fits, reasons) = (false, texts.into());
+        }
+        let code = if is_too_small { Code::Unresolvable } else { Code::Unschedulable };
+        if fits { Ok(()) } else { Err(Rejection { code, reasons }) }
+    }
+
+    fn score(&mut self, cycle: &Cycle<'_>, nodes: &[&NodeInfo]) -> Vec<i64> {
+        self.args.scoring_strategy.scores(&cycle.pod.requests, nodes)
+    }
+}
