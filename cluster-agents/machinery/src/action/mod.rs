@@ -12,7 +12,7 @@ pub use note::{ERROR, Mood, NAME_OF_CREATED, Note, reference};
 pub use task::{Reply, Task};
 
 use crate::rest::{self, Failure, FailureKind};
-use crate::world::kinds::{Key, Resource, Watched};
+use crate::world::kinds::{Key, Kind, Resource, Watched};
 
 /// The address of one object.
 #[derive(Clone, Debug, PartialEq)]
@@ -170,6 +170,13 @@ impl Action {
         Self::Run(Task::new("require alive", subject, require_alive))
     }
 
+    /// Fails if the server has an object with this key and, if one is given, this uid.
+    #[must_use]
+    pub fn require_gone(kind: Kind, key: &Key, uid: Option<&str>) -> Self {
+        let subject = (kind.resource().path_of(key), uid.map(str::to_owned));
+        Self::Run(Task::new("require gone", subject, require_gone))
+    }
+
     /// Any request with a JSON body, or with none if it is null. The reply is a [`Value`].
     #[must_use]
     pub fn request(method: &'static str, path: String, body: Value) -> Self {
@@ -241,6 +248,18 @@ async fn require_alive(
     match rest::metadata(&client, &path).await? {
         Some(meta) if meta.uid == Some(uid) && meta.deletion_timestamp.is_none() => Ok(()),
         _ => Err(Failure::conflict(format!("{path} has been deleted"))),
+    }
+}
+
+async fn require_gone(
+    client: kstore_kubernetes_client::Client,
+    (path, uid): (String, Option<String>),
+) -> Result<(), Failure> {
+    match rest::metadata(&client, &path).await? {
+        Some(meta) if uid.is_none() || meta.uid == uid => {
+            Err(Failure::conflict(format!("{path} exists")))
+        }
+        _ => Ok(()),
     }
 }
 
