@@ -4,6 +4,7 @@ use http::Request;
 use kstore_kubernetes_client::{Client, Error};
 use kstore_kubernetes_types::meta::{ObjectMeta, PartialObject};
 use kstore_kubernetes_types::{Field, json};
+use kstore_objects::schema::json::escaped;
 use serde_json::Value;
 
 /// Why a call failed.
@@ -77,10 +78,11 @@ pub async fn send(
     content_type: &str,
     body: &Value,
 ) -> Result<String, Failure> {
+    // Upstream stores raw extensions as they are sent, and compares them with what Go would write.
     let body = if body.is_null() {
         Vec::new()
     } else {
-        serde_json::to_vec(body).map_err(Failure::other)?
+        escaped(body).into_bytes()
     };
     let request = Request::builder().method(method).uri(path);
     let request = request.header("Content-Type", content_type).header("Accept", JSON).body(body);

@@ -20,7 +20,7 @@ pub fn scaled(value: Option<&IntOrString>, total: i32, round: Round) -> i32 {
             let percent = text.strip_suffix('%').and_then(|text| text.parse::<i64>().ok());
             let product = percent.unwrap_or(0).saturating_mul(i64::from(total));
             let number = match round {
-                Round::Up => (product + 99).div_euclid(100),
+                Round::Up => product.saturating_add(99).div_euclid(100),
                 Round::Down => product.div_euclid(100),
             };
             i32::try_from(number).unwrap_or(i32::MAX)

@@ -8,33 +8,34 @@ use kstore_agent_machinery::objects::pods;
 use kstore_agent_machinery::objects::share::{Round, scaled};
 use kstore_agent_machinery::world::kinds::Watched;
 
-pub(crate) const HASH_LABEL: &str = "pod-template-hash";
-pub(crate) const REVISION: &str = "deployment.kubernetes.io/revision";
-pub(crate) const HISTORY: &str = "deployment.kubernetes.io/revision-history";
-pub(crate) const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
-pub(crate) const MAXIMUM: &str = "deployment.kubernetes.io/max-replicas";
+pub(super) const HASH_LABEL: &str = "pod-template-hash";
+pub(super) const REVISION: &str = "deployment.kubernetes.io/revision";
+pub(super) const HISTORY: &str = "deployment.kubernetes.io/revision-history";
+pub(super) const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
+pub(super) const MAXIMUM: &str = "deployment.kubernetes.io/max-replicas";
+pub(super) const ROLLBACK_TO: &str = "deprecated.deployment.rollback.to";
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// Annotations of a deployment that its replica sets do not inherit.
-pub(crate) const NOT_INHERITED: [&str; 6] = [
-    "kubectl.kubernetes.io/last-applied-configuration",
-    REVISION,
-    HISTORY,
-    DESIRED,
-    MAXIMUM,
-    "deprecated.deployment.rollback.to",
-];
+/// Whether a deployment passes an annotation on to its new replica set.
+pub(super) fn is_inherited(annotation: &str) -> bool {
+    ![LAST_APPLIED, REVISION, HISTORY, DESIRED, MAXIMUM, ROLLBACK_TO].contains(&annotation)
+}
 
-pub(crate) fn wanted(deployment: &Deployment) -> i32 {
+pub(super) fn is_paused(deployment: &Deployment) -> bool {
+    deployment.spec.as_ref().is_some_and(|spec| spec.paused == Some(true))
+}
+
+pub(super) fn wanted(deployment: &Deployment) -> i32 {
     deployment.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1)
 }
 
-pub(crate) fn is_rolling(deployment: &Deployment) -> bool {
+pub(super) fn is_rolling(deployment: &Deployment) -> bool {
     let strategy = deployment.spec.as_ref().and_then(|spec| spec.strategy.as_ref());
     strategy.and_then(|strategy| strategy.type_.as_deref()) != Some("Recreate")
 }
 
 /// How many pods a rollout may have above and below the wanted number: never both none.
-pub(crate) fn fenceposts(deployment: &Deployment) -> (i32, i32) {
+pub(super) fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     let strategy = deployment.spec.as_ref().and_then(|spec| spec.strategy.as_ref());
     let rolling = strategy.and_then(|strategy| strategy.rolling_update.as_ref());
     let wanted = wanted(deployment);
@@ -43,11 +44,11 @@ pub(crate) fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     if surge == 0 && missing == 0 { (0, 1) } else { (surge, missing) }
 }
 
-pub(crate) fn max_surge(deployment: &Deployment) -> i32 {
+pub(super) fn max_surge(deployment: &Deployment) -> i32 {
     if is_rolling(deployment) { fenceposts(deployment).0 } else { 0 }
 }
 
-pub(crate) fn max_unavailable(deployment: &Deployment) -> i32 {
+pub(super) fn max_unavailable(deployment: &Deployment) -> i32 {
     let wanted = wanted(deployment);
     if !is_rolling(deployment) || wanted == 0 {
         return 0;
@@ -55,43 +56,50 @@ pub(crate) fn max_unavailable(deployment: &Deployment) -> i32 {
     fenceposts(deployment).1.min(wanted)
 }
 
-pub(crate) fn size(set: &ReplicaSet) -> i32 {
+pub(super) fn size(set: &ReplicaSet) -> i32 {
     set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1)
 }
 
-pub(crate) fn available(set: &ReplicaSet) -> i32 {
+pub(super) fn available(set: &ReplicaSet) -> i32 {
     set.status.as_ref().and_then(|status| status.available_replicas).unwrap_or(0)
 }
 
-pub(crate) fn sizes<'a>(sets: impl IntoIterator<Item = &'a ReplicaSet>) -> i32 {
+/// The available pods that a set is going to keep. Its status may still count some that it was told to delete.
+pub(super) fn staying(set: &ReplicaSet) -> i32 {
+    available(set).min(size(set))
+}
+
+/// Whether a set wants no pods, and its controller has confirmed that it has none.
+pub(super) fn is_empty(set: &ReplicaSet) -> bool {
+    size(set) == 0 && set.status.as_ref().is_some_and(|status| status.replicas == 0 && status.observed_generation >= set.metadata.generation)
+}
+
+pub(super) fn sizes<'a>(sets: impl IntoIterator<Item = &'a ReplicaSet>) -> i32 {
     total(sets.into_iter().map(size))
 }
 
 /// The sum, or the largest number there is: anybody may write large ones.
-pub(crate) fn total(sizes: impl Iterator<Item = i32>) -> i32 {
+pub(super) fn total(sizes: impl Iterator<Item = i32>) -> i32 {
     sizes.fold(0, i32::saturating_add)
 }
 
 /// How large the new set may be by now, with `all` sets counted.
-pub(crate) fn new_size(deployment: &Deployment, all: i32, new: i32) -> i32 {
+pub(super) fn new_size(deployment: &Deployment, all: i32, new: i32) -> i32 {
     let wanted = wanted(deployment);
     if !is_rolling(deployment) {
         return wanted;
     }
-    let strategy = deployment.spec.as_ref().and_then(|spec| spec.strategy.as_ref());
-    let rolling = strategy.and_then(|strategy| strategy.rolling_update.as_ref());
-    let surge = scaled(rolling.and_then(|r| r.max_surge.as_ref()), wanted, Round::Up);
-    let most = wanted.saturating_add(surge);
+    let most = wanted.saturating_add(max_surge(deployment));
     if all >= most { new } else { new + (most - all).min(wanted - new) }
 }
 
 /// How much a set grows or shrinks when the whole deployment does, in proportion to its size.
-pub(crate) fn proportion(set: &ReplicaSet, deployment: &Deployment, add: i32, added: i32) -> i32 {
+pub(super) fn proportion(set: &ReplicaSet, deployment: &Deployment, add: i32, added: i32) -> i32 {
     if size(set) == 0 || add == 0 || add == added {
         return 0;
     }
     let fraction = fraction(set, deployment);
-    let allowed = add - added;
+    let allowed = add.saturating_sub(added);
     if add > 0 { fraction.min(allowed) } else { fraction.max(allowed) }
 }
 
@@ -99,45 +107,38 @@ fn fraction(set: &ReplicaSet, deployment: &Deployment) -> i32 {
     if wanted(deployment) == 0 {
         return -size(set);
     }
-    let most = i64::from(wanted(deployment)) + i64::from(max_surge(deployment));
+    let most = i128::from(wanted(deployment)) + i128::from(max_surge(deployment));
     let noted = number_annotation(set, MAXIMUM).filter(|most| *most != 0);
     let status = deployment.status.as_ref().and_then(|status| status.replicas).unwrap_or(0);
-    let before = i64::from(noted.unwrap_or(status));
+    let before = i128::from(noted.unwrap_or(status));
     if before == 0 {
         return 0;
     }
-    let product = i64::from(size(set)) * most;
+    let product = i128::from(size(set)) * most;
     let rounded = (2 * product + before).div_euclid(2 * before);
     i32::try_from(rounded).unwrap_or(i32::MAX) - size(set)
 }
 
-pub(crate) fn annotation<'a, K: Watched>(object: &'a K, name: &str) -> Option<&'a str> {
-    object.metadata().annotations.as_ref()?.get(name).map(String::as_str)
+pub(super) fn number_annotation<K: Watched>(object: &K, name: &str) -> Option<i32> {
+    object.annotation(name)?.parse().ok().filter(|number| *number >= 0)
 }
 
-pub(crate) fn number_annotation<K: Watched>(object: &K, name: &str) -> Option<i32> {
-    annotation(object, name)?.parse().ok().filter(|number| *number >= 0)
-}
-
-pub(crate) fn revision(set: &ReplicaSet) -> i64 {
-    annotation(set, REVISION).and_then(|text| text.parse().ok()).unwrap_or(0)
+pub(super) fn revision(set: &ReplicaSet) -> i64 {
+    set.annotation(REVISION).and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
 /// Whether two templates are the same but for the label that tells replica sets apart.
-pub(crate) fn same_template(a: &PodTemplateSpec, b: &PodTemplateSpec) -> bool {
-    without_hash(a) == without_hash(b)
-}
-
-fn without_hash(template: &PodTemplateSpec) -> PodTemplateSpec {
-    let mut template = template.clone();
-    if let Some(labels) = template.metadata.as_mut().and_then(|meta| meta.labels.as_mut()) {
-        labels.remove(HASH_LABEL);
-    }
-    template
+pub(super) fn same_template(a: &PodTemplateSpec, b: &PodTemplateSpec) -> bool {
+    let without_hash = |template: &PodTemplateSpec| {
+        let mut meta = template.metadata.clone().unwrap_or_default();
+        meta.labels.get_or_insert_default().remove(HASH_LABEL);
+        meta
+    };
+    a.spec == b.spec && without_hash(a) == without_hash(b)
 }
 
 /// The oldest set that has the deployment's template.
-pub(crate) fn find_new<'a>(
+pub(super) fn find_new<'a>(
     deployment: &Deployment,
     sets: impl Iterator<Item = &'a ReplicaSet>,
 ) -> Option<&'a ReplicaSet> {
@@ -150,21 +151,8 @@ pub(crate) fn find_new<'a>(
 }
 
 /// Orders sets from the oldest to the newest.
-pub(crate) fn age(set: &ReplicaSet) -> (Option<jiff::Timestamp>, Option<String>) {
+pub(super) fn age(set: &ReplicaSet) -> (Option<jiff::Timestamp>, Option<String>) {
     (pods::created(set), set.metadata.name.clone())
-}
-
-/// The name part by which replica sets of different templates differ.
-pub(crate) fn template_hash(template: &PodTemplateSpec, collisions: Option<i32>) -> String {
-    let text = serde_json::to_vec(template).expect("objects of the API are maps with string keys");
-    let more = collisions.map(i32::to_le_bytes).unwrap_or_default();
-    let bytes = text.iter().chain(&more);
-    let hash = bytes
-        .fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
-    // No vowels, and nothing that looks like another: no words by accident.
-    let alphabet = b"bcdfghjklmnpqrstvwxz2456789";
-    let digits = hash.to_string();
-    digits.bytes().map(|digit| char::from(alphabet[usize::from(digit) % alphabet.len()])).collect()
 }
 
 #[cfg(test)]
@@ -216,13 +204,5 @@ mod tests {
         let twenty = deployment(20, "3", "2");
         assert_eq!(proportion(&set, &twenty, 10, 0), 6, "8 of 13 is 14 of 23");
         assert_eq!(proportion(&set, &twenty, 10, 7), 3);
-    }
-
-    #[test]
-    fn a_hash_depends_on_the_template_and_on_collisions() {
-        let template = PodTemplateSpec::default();
-        let plain = template_hash(&template, None);
-        assert_ne!(plain, template_hash(&template, Some(1)));
-        assert!(plain.len() <= 10 && !plain.contains(['a', 'e', '0', '1']));
     }
 }

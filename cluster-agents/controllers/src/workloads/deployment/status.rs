@@ -7,14 +7,14 @@ use jiff::{SignedDuration, Timestamp};
 use kstore_agent_machinery::action::Next;
 use kstore_agent_machinery::world::kinds::Watched;
 use kstore_kubernetes_types::apps::{
-    Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet,
+    Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet, ReplicaSetStatus,
 };
 use kstore_kubernetes_types::meta::Time;
 
 use super::plan::Plan;
 use crate::workloads::deployment::rollout::{self, REVISION};
 
-/// The deadline that means none.
+/// The largest number of seconds means that there is no deadline.
 pub(super) fn has_deadline(deployment: &Deployment) -> bool {
     deadline(deployment).is_some()
 }
@@ -112,9 +112,9 @@ pub(super) fn next_check(deployment: &Deployment, now: Timestamp) -> Next {
     {
         return Next::Idle;
     }
-    let Some(due) = due(deployment, condition) else { return Next::Idle };
-    let wait = Duration::try_from(due.duration_since(now)).unwrap_or(Duration::ZERO);
-    Next::After(wait + Duration::from_secs(1))
+    // A deadline that has passed without being exceeded, as in a pause, needs no further look.
+    let wait = due(deployment, condition).and_then(|due| Duration::try_from(due.duration_since(now)).ok());
+    wait.map_or(Next::Idle, |wait| Next::After(wait + Duration::from_secs(1)))
 }
 
 /// Whether there is something to write. Zeros and empty lists are left out on the wire.
@@ -131,7 +131,7 @@ pub(super) fn differs(before: &Deployment, after: &Deployment) -> bool {
             *number = number.filter(|number| *number != 0);
         }
         status.conditions = status.conditions.filter(|conditions| !conditions.is_empty());
-        (status, rollout::annotation(deployment, REVISION).map(str::to_owned))
+        (status, deployment.annotation(REVISION).map(str::to_owned))
     };
     plain(before) != plain(after)
 }
@@ -148,8 +148,7 @@ impl Plan<'_> {
             return;
         }
         let was = reason.as_deref() == Some("DeploymentPaused");
-        let is = self.before.spec.as_ref().and_then(|spec| spec.paused) == Some(true);
-        let (reason, message) = match (was, is) {
+        let (reason, message) = match (was, rollout::is_paused(self.before)) {
             (false, true) => ("DeploymentPaused", "Deployment is paused"),
             (true, false) => ("DeploymentResumed", "Deployment is resumed"),
             _ => return,
@@ -158,13 +157,14 @@ impl Plan<'_> {
         set(self.status(), condition);
     }
 
-    fn count(&mut self) {
+    /// Sets the counts and the condition `Available`.
+    pub(super) fn count_replicas(&mut self) {
         let wanted = rollout::wanted(self.before);
         let least = wanted - rollout::max_unavailable(self.before);
         let sum = |read: &dyn Fn(&ReplicaSet) -> i32| rollout::total(self.all().map(read));
         let of =
             |set: &ReplicaSet,
-             read: fn(&kstore_kubernetes_types::apps::ReplicaSetStatus) -> i32| {
+             read: fn(&ReplicaSetStatus) -> i32| {
                 set.status.as_ref().map_or(0, read)
             };
         let available = sum(&rollout::available);
@@ -194,15 +194,10 @@ impl Plan<'_> {
         set(status, condition);
     }
 
-    /// The status of a deployment that is not being rolled out.
-    pub(super) fn status_while_still(&mut self) {
-        self.count();
-    }
-
     pub(super) fn status_of_rollout(&mut self) {
         let before = self.before.status.clone().unwrap_or_default();
         let current = find(self.after.status.as_ref(), "Progressing").cloned();
-        self.count();
+        self.count_replicas();
         let mut status = self.status().clone();
         if has_deadline(self.before) {
             let done = status.replicas.unwrap_or(0) == status.updated_replicas.unwrap_or(0)
@@ -276,7 +271,7 @@ fn terminating<'a>(sets: impl Iterator<Item = &'a ReplicaSet>) -> Option<i32> {
     for set in sets {
         let status = set.status.clone().unwrap_or_default();
         match (status.observed_generation.unwrap_or(0), status.terminating_replicas) {
-            (_, Some(count)) => sum += count,
+            (_, Some(count)) => sum = count.saturating_add(sum),
             (0, None) => {}
             (_, None) => return None,
         }

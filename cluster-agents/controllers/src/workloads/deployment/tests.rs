@@ -16,7 +16,7 @@ fn rolling(surge: &Value, missing: &Value) -> Value {
 }
 
 fn controllers() -> Vec<Controller> {
-    vec![controller::controller(), replicaset::controller(), kstore_agent_testing::kubelet()]
+    vec![controller::controller(), replicaset::controller::<super::ReplicaSet>(), kstore_agent_testing::kubelet()]
 }
 
 fn cluster() -> Server {
@@ -105,7 +105,7 @@ fn going_back_to_a_template_takes_its_old_set_and_a_new_revision() {
     assert_eq!(deployment["metadata"]["annotations"][rollout::REVISION], "3");
     let sets: Vec<_> = server.world.tables.replica_sets.all().cloned().collect();
     let live = sets.iter().find(|set| rollout::size(set) == 2).unwrap();
-    assert_eq!(rollout::annotation(&**live, rollout::HISTORY), Some("1"));
+    assert_eq!(live.annotation(rollout::HISTORY), Some("1"));
     assert_eq!(rollout::revision(live), 3);
 }
 
@@ -169,4 +169,32 @@ fn no_progress_until_the_deadline_is_told() {
     server.settle(&mut controllers());
     let told = condition(&server, "Progressing");
     assert_eq!(told, ("False".to_owned(), "ProgressDeadlineExceeded".to_owned()));
+}
+
+#[test]
+fn pods_that_an_old_set_has_yet_to_delete_do_not_count_as_available() {
+    let mut server = cluster();
+    server.put(deployment("web", 10, &rolling(&json!(3), &json!(2))));
+    server.settle(&mut controllers());
+    server.patch("Deployment", "web", &json!({"spec": {"template": template("x:2")}}));
+    server.settle(&mut [controller::controller()]);
+    // The old set still reports ten pods when one of the new set becomes available.
+    let set = |server: &Server, revision| {
+        server.world.tables.replica_sets.all().find(|set| rollout::revision(set) == revision).unwrap().clone()
+    };
+    let new = set(&server, 2);
+    server.patch("ReplicaSet", new.name(), &json!({"status": {"replicas": 5, "availableReplicas": 1}}));
+    server.settle(&mut [controller::controller()]);
+    assert_eq!(rollout::size(&set(&server, 1)), 7);
+}
+
+#[test]
+fn the_largest_numbers_do_not_overflow() {
+    let surge = json!(format!("{}%", i64::MAX));
+    let mut server = Server::with([deployment("web", i32::MAX - 9, &rolling(&surge, &json!(0)))]);
+    for spec in [json!({}), json!({"template": template("x:2")}), json!({"replicas": i32::MAX})] {
+        server.patch("Deployment", "web", &json!({"spec": spec}));
+        server.settle(&mut [controller::controller()]);
+    }
+    assert_eq!(server.world.tables.replica_sets.len(), 2);
 }

@@ -1,6 +1,7 @@
 //! Too few, too many, not ours: what a replica set does about its pods.
 
 use kstore_agent_testing::{Server, flatten, replica_set};
+use kstore_kubernetes_types::apps::ReplicaSet;
 use serde_json::{Value, json};
 
 use super::*;
@@ -35,12 +36,12 @@ fn with_set(replicas: i32) -> (Server, String) {
 }
 
 fn decision(server: &Server) -> Decision {
-    decide(&server.world, &Key::new("default", "web"), server.now)
+    decide::<ReplicaSet>(&server.world, &Key::new("default", "web"), server.now)
 }
 
 fn deleted(server: &Server) -> Vec<String> {
     let actions = flatten(decision(server).steps);
-    let names = actions.iter().filter_map(|action| match action {
+    let names = actions.iter().filter_map(|action| match action.bare() {
         Action::Delete { target, .. } => Some(target.key.name.clone()),
         _ => None,
     });
@@ -90,6 +91,8 @@ fn the_least_useful_pods_go_first() {
 #[test]
 fn crowded_nodes_give_pods_up_first() {
     let (mut server, uid) = with_set(2);
+    let owner = json!({"kind": "Deployment", "name": "web", "uid": "1", "controller": true});
+    server.patch("ReplicaSet", "web", &json!({"metadata": {"ownerReferences": [owner]}}));
     for (name, node) in [("a", "lonely"), ("b", "crowded"), ("c", "crowded")] {
         server.put(pod(name, Some(&uid), &json!({"spec": {"nodeName": node}})));
     }
@@ -113,8 +116,8 @@ fn orphans_are_adopted_and_strangers_released_before_anything_is_counted() {
     server.put(pod("orphan", None, &json!({})));
     server.put(pod("stranger", Some(&uid), &json!({"metadata": {"labels": {"app": "other"}}})));
     let actions = flatten(decision(&server).steps);
-    assert_eq!(actions.len(), 2, "no pod is created yet: {actions:?}");
-    server.settle(&mut [controller()]);
+    assert!(!actions.iter().any(|action| matches!(action.bare(), Action::Create { .. })));
+    server.settle(&mut [controller::<ReplicaSet>()]);
     let owner =
         |name: &str| server.find("Pod", name).unwrap()["metadata"]["ownerReferences"].clone();
     assert_eq!(owner("orphan")[0]["uid"], uid.as_str());
@@ -137,23 +140,16 @@ fn a_set_that_goes_away_neither_adopts_nor_creates() {
 #[test]
 fn a_failure_to_create_is_a_condition_until_it_is_over() {
     let (mut server, _) = with_set(1);
-    let key = Key::new("default", "web");
-    let failure =
-        Failure { code: Some(403), kind: FailureKind::Other, message: "exceeded quota".to_owned() };
-    server.world.note_failure(NAME, &key, Some(failure));
-    let steps = decision(&server).steps;
-    let Step::One(Action::Replace { body, .. }) = &steps[0] else { panic!("{steps:?}") };
-    let condition = &body["status"]["conditions"][0];
-    assert_eq!(condition["type"], "ReplicaFailure");
-    assert_eq!(condition["reason"], "FailedCreate");
-    assert_eq!(condition["message"], "exceeded quota");
-    assert!(matches!(&steps[2], Step::Batch(creates) if creates.len() == 1), "and it tries again");
-    for action in flatten(steps) {
-        server.act(action);
+    server.refuse = |action| matches!(action, Action::Create { .. }).then(|| Failure::other("exceeded quota"));
+    for _ in 0..2 {
+        server.settle(&mut [controller::<ReplicaSet>()]);
+        server.advance(1);
     }
-    assert_eq!(server.events[..1], ["FailedCreate: Error creating: exceeded quota"]);
-    server.world.note_failure(NAME, &key, None);
-    server.settle(&mut [controller()]);
+    let condition = &server.find("ReplicaSet", "web").unwrap()["status"]["conditions"][0];
+    assert_eq!([&condition["reason"], &condition["message"]], ["FailedCreate", "exceeded quota"]);
+    assert_eq!(server.events[0], "FailedCreate: Error creating: exceeded quota");
+    server.refuse = |_| None;
+    server.settle(&mut [controller::<ReplicaSet>()]);
     let status = server.find("ReplicaSet", "web").unwrap()["status"].clone();
     assert!(status.get("conditions").is_none(), "{status}");
 }
@@ -166,7 +162,7 @@ fn a_pod_is_available_when_it_has_been_ready_for_long_enough() {
     let ready = json!([{"type": "Ready", "status": "True", "lastTransitionTime": since}]);
     server.put(pod("a", Some(&uid), &json!({"status": {"conditions": ready}})));
     assert_eq!(decision(&server).next, Next::After(std::time::Duration::from_secs(10)));
-    server.settle(&mut [controller()]);
+    server.settle(&mut [controller::<ReplicaSet>()]);
     let count = |server: &Server| {
         server.find("ReplicaSet", "web").unwrap()["status"]["availableReplicas"].as_i64()
     };
