@@ -42,7 +42,6 @@ impl Entry {
     }
 
     /// It runs only if it is named.
-    #[allow(dead_code, reason = "no such controller has landed yet")]
     pub(crate) const fn off_by_default(self) -> Self {
         Self { is_default: false, ..self }
     }

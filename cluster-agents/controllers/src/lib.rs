@@ -12,4 +12,5 @@ mod storage;
 mod workloads;
 
 pub use catalogue::agent;
+pub use identity::Signer;
 pub use options::{ControllerOptions, FLAGS};

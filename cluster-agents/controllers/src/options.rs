@@ -1,6 +1,15 @@
 //! The settings of all controllers, and the flags of upstream's controller manager that set them.
 
-use kstore_agent_machinery::flags::{FILE, Flag, optional, parsed};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kstore_agent_machinery::flags::{FILE, Flag, duration, optional, parsed};
+use kstore_pki::{Pair, SigningKey};
+
+use crate::Signer;
+
+const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// What the controllers need to be told.
 #[derive(Clone, Debug)]
@@ -11,6 +20,14 @@ pub struct ControllerOptions {
     // Identity.
     /// The certificates, as PEM, that are published to every namespace as those of the API server's authority.
     pub root_ca: Option<String>,
+    /// Signs the tokens in secrets of service accounts.
+    pub service_account_key: Option<Arc<SigningKey>>,
+    /// How long a generated token secret may be unused.
+    pub legacy_token_clean_up_period: Duration,
+    /// The authorities that issue certificates: one for all signers under `None`, or one for each signer.
+    pub signing_authorities: BTreeMap<Option<Signer>, Pair>,
+    /// The longest lifetime of an issued certificate.
+    pub signing_duration: Duration,
 
     // Nodes.
     /// How many finished pods may stay in the cluster.
@@ -23,10 +40,29 @@ impl Default for ControllerOptions {
             controllers: "*".to_owned(),
             // Identity.
             root_ca: None,
+            service_account_key: None,
+            legacy_token_clean_up_period: YEAR,
+            signing_authorities: BTreeMap::new(),
+            signing_duration: YEAR,
             // Nodes.
             finished_pods_most: 12_500,
         }
     }
+}
+
+/// The flag for the `certificate` or the `key` of a signer's authority.
+macro_rules! signing_flag {
+    ($name:literal, $signer:expr, $half:ident) => {
+        Flag {
+            name: concat!("cluster-signing-", $name, "-file"),
+            value: FILE,
+            help: concat!("the ", stringify!($half), " of the authority that signs such requests"),
+            set: |options, text| {
+                let empty = Pair { certificate: String::new(), key: String::new() };
+                parsed(&mut options.signing_authorities.entry($signer).or_insert(empty).$half, text)
+            },
+        }
+    };
 }
 
 /// The flags that set the options.
@@ -43,6 +79,38 @@ pub const FLAGS: &[Flag<ControllerOptions>] = &[
         help: "the authority that pods are told of (the kubeconfig's)",
         set: |options, text| optional(&mut options.root_ca, text),
     },
+    Flag {
+        name: "service-account-private-key-file",
+        value: FILE,
+        help: "the key that signs the tokens in secrets",
+        set: |options, text| {
+            let key = SigningKey::from_pem(text).map_err(|why| why.0)?;
+            options.service_account_key = Some(Arc::new(key));
+            Ok(())
+        },
+    },
+    Flag {
+        name: "legacy-service-account-token-clean-up-period",
+        value: "DURATION",
+        help: "how long a generated token may be unused (8760h)",
+        set: |options, text| duration(&mut options.legacy_token_clean_up_period, text),
+    },
+    Flag {
+        name: "cluster-signing-duration",
+        value: "DURATION",
+        help: "the longest lifetime of an issued certificate (8760h)",
+        set: |options, text| duration(&mut options.signing_duration, text),
+    },
+    signing_flag!("cert", None, certificate),
+    signing_flag!("key", None, key),
+    signing_flag!("kubelet-serving-cert", Some(Signer::KubeletServing), certificate),
+    signing_flag!("kubelet-serving-key", Some(Signer::KubeletServing), key),
+    signing_flag!("kubelet-client-cert", Some(Signer::KubeletClient), certificate),
+    signing_flag!("kubelet-client-key", Some(Signer::KubeletClient), key),
+    signing_flag!("kube-apiserver-client-cert", Some(Signer::ApiServerClient), certificate),
+    signing_flag!("kube-apiserver-client-key", Some(Signer::ApiServerClient), key),
+    signing_flag!("legacy-unknown-cert", Some(Signer::LegacyUnknown), certificate),
+    signing_flag!("legacy-unknown-key", Some(Signer::LegacyUnknown), key),
     Flag {
         name: "terminated-pod-gc-threshold",
         value: "N",

@@ -79,11 +79,7 @@ pub async fn send(
     body: &Value,
 ) -> Result<String, Failure> {
     // Upstream stores raw extensions as they are sent, and compares them with what Go would write.
-    let body = if body.is_null() {
-        Vec::new()
-    } else {
-        escaped(body).into_bytes()
-    };
+    let body = if body.is_null() { Vec::new() } else { escaped(body).into_bytes() };
     let request = Request::builder().method(method).uri(path);
     let request = request.header("Content-Type", content_type).header("Accept", JSON).body(body);
     Ok(client.text(request.map_err(Failure::other)?).await?)

@@ -24,7 +24,9 @@ use kstore_agent_machinery::objects::{adoption, nodes};
 use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
 use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
-use kstore_kubernetes_types::apps::{ControllerRevision, DaemonSet, DaemonSetSpec, DaemonSetStatus};
+use kstore_kubernetes_types::apps::{
+    ControllerRevision, DaemonSet, DaemonSetSpec, DaemonSetStatus,
+};
 use kstore_kubernetes_types::core::{Node, Pod};
 
 use super::hash;
@@ -66,7 +68,11 @@ impl Logic for DaemonSets {
                     }
                 }
             }
-            (Some(Object::DaemonSet(old)), _) if new.as_ref().is_none_or(|new| new.meta().generation != old.metadata.generation) => {
+            (Some(Object::DaemonSet(old)), _)
+                if new
+                    .as_ref()
+                    .is_none_or(|new| new.meta().generation != old.metadata.generation) =>
+            {
                 self.0.remove(&old.key());
             }
             // Upstream does not react to this, and a conformance test expects its copy of a revision to last.
@@ -79,9 +85,13 @@ impl Logic for DaemonSets {
 
     fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
         let set = world.tables.daemon_sets.find(key).filter(|set| !set.is_deleting());
-        let Some(set @ DaemonSet { spec: Some(spec), .. }) = set.map(|set| &**set) else { return Decision::nothing() };
+        let Some(set @ DaemonSet { spec: Some(spec), .. }) = set.map(|set| &**set) else {
+            return Decision::nothing();
+        };
         let mut steps = ownership::claim(set, &world.tables.revisions);
-        steps.extend(adoption::claim(set, ownership::candidate_pods(world, set), |pod| set.selects(&pod.metadata)));
+        steps.extend(adoption::claim(set, ownership::candidate_pods(world, set), |pod| {
+            set.selects(&pod.metadata)
+        }));
         if !steps.is_empty() {
             return Decision { steps, next: Next::Idle };
         }
@@ -94,13 +104,21 @@ impl Logic for DaemonSets {
 }
 
 impl Generation {
-    fn decide(&mut self, world: &World, set: &DaemonSet, spec: &DaemonSetSpec, now: Timestamp) -> Decision {
+    fn decide(
+        &mut self,
+        world: &World,
+        set: &DaemonSet,
+        spec: &DaemonSetSpec,
+        now: Timestamp,
+    ) -> Decision {
         let before = set.status.clone().unwrap_or_default();
         let history = History::of(world, set, &spec.template);
         let hash = || hash::of_template(&spec.template, before.collision_count);
         let hash = match history.latest(REVISION_LABEL, hash) {
             Latest::Found(revision) => revisions::hash_of(revision),
-            Latest::Pending(write) => return Decision::one(*write).then(Next::After(Duration::ZERO)),
+            Latest::Pending(write) => {
+                return Decision::one(*write).then(Next::After(Duration::ZERO));
+            }
             Latest::Collision => {
                 let collision_count = Some(before.collision_count.unwrap_or(0).saturating_add(1));
                 return Decision::one(report(set, DaemonSetStatus { collision_count, ..before }));

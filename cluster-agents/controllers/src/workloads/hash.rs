@@ -14,7 +14,8 @@ const FNV_OFFSET: u32 = 0x811c_9dc5;
 const FNV_PRIME: u32 = 0x0100_0193;
 
 /// First words of JSON names that Go writes in capitals.
-const INITIALISMS: &str = "api aws csi dns fc fs gce gmsa grpc http ip iqn iscsi nfs os pd rbd se ssl tcp tty uid";
+const INITIALISMS: &str =
+    "api aws csi dns fc fs gce gmsa grpc http ip iqn iscsi nfs os pd rbd se ssl tcp tty uid";
 
 /// Go names that do not follow from the JSON name: type, JSON name, Go name.
 const IRREGULAR_NAMES: [(&str, &str, &str); 13] = [
@@ -47,7 +48,9 @@ pub(crate) fn of_template(template: &PodTemplateSpec, collisions: Option<i32>) -
 /// The hash of the data of a stateful set's revision: FNV-1.
 pub(crate) fn of_revision(data: &str, collisions: i32) -> String {
     let text = format!("{data}{collisions}");
-    encode(text.bytes().fold(FNV_OFFSET, |hash, byte| hash.wrapping_mul(FNV_PRIME) ^ u32::from(byte)))
+    encode(
+        text.bytes().fold(FNV_OFFSET, |hash, byte| hash.wrapping_mul(FNV_PRIME) ^ u32::from(byte)),
+    )
 }
 
 /// The decimal digits in upstream's alphabet without vowels.
@@ -76,7 +79,9 @@ fn go_name(owner: &str, field: &Field) -> String {
     {
         return types().get(embedded).short_name().to_owned();
     }
-    if let Some((.., name)) = IRREGULAR_NAMES.iter().find(|row| (row.0, row.1) == (owner, field.name)) {
+    if let Some((.., name)) =
+        IRREGULAR_NAMES.iter().find(|row| (row.0, row.1) == (owner, field.name))
+    {
         return (*name).to_owned();
     }
     let word = field.name.split(char::is_uppercase).next().unwrap_or_default();
@@ -114,12 +119,18 @@ fn print(shape: &Shape, value: &Value) -> String {
 fn print_quantity(text: &str) -> String {
     let (digits, suffix) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let digits: i64 = digits.parse().unwrap_or(0);
-    let binary = ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"].into_iter().zip(1..).find(|row| row.0 == suffix);
-    let decimal = ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"].into_iter().zip(-3..).find(|row| row.0 == suffix);
+    let binary =
+        ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"].into_iter().zip(1..).find(|row| row.0 == suffix);
+    let decimal = ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"]
+        .into_iter()
+        .zip(-3..)
+        .find(|row| row.0 == suffix);
     let (value, scale, format) = match (binary, decimal) {
         (Some((_, power)), _) => (digits.saturating_mul(1024_i64.pow(power)), 0, "BinarySI"),
         (_, Some((_, power))) => (digits, 3 * power, "DecimalSI"),
-        _ => (digits, suffix.trim_start_matches('e').parse::<i32>().unwrap_or(0), "DecimalExponent"),
+        _ => {
+            (digits, suffix.trim_start_matches('e').parse::<i32>().unwrap_or(0), "DecimalExponent")
+        }
     };
     let kept = if binary.is_some() && digits % 8 == 0 { "" } else { text };
     format!(

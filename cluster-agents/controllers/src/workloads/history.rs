@@ -41,7 +41,8 @@ pub(super) enum Latest<'a> {
 
 impl<'a, O: Watched> History<'a, O> {
     pub(super) fn of(world: &'a World, owner: &'a O, template: &'a PodTemplateSpec) -> Self {
-        let mut all: Vec<&ControllerRevision> = world.tables.revisions.owned_by(owner).map(AsRef::as_ref).collect();
+        let mut all: Vec<&ControllerRevision> =
+            world.tables.revisions.owned_by(owner).map(AsRef::as_ref).collect();
         all.sort_by_key(|revision| (revision.revision, pods::created(*revision)));
         let (matching, old) = all.into_iter().partition(|revision| holds(revision, template));
         Self { world, owner, template, matching, old }
@@ -106,5 +107,6 @@ pub(super) fn template_of(revision: &ControllerRevision) -> Option<PodTemplateSp
 }
 
 fn holds(revision: &ControllerRevision, template: &PodTemplateSpec) -> bool {
-    template_of(revision).is_some_and(|own| own.spec == template.spec && own.metadata == template.metadata)
+    template_of(revision)
+        .is_some_and(|own| own.spec == template.spec && own.metadata == template.metadata)
 }

@@ -21,9 +21,11 @@ pub(crate) const CONTROLLERS: &[Entry] = &[
     Entry::new("replicaset-controller", |_| Ok(vec![replicaset::controller::<ReplicaSet>()]))
         .alias("replicaset")
         .account("replicaset-controller"),
-    Entry::new("replicationcontroller-controller", |_| Ok(vec![replicaset::controller::<ReplicationController>()]))
-        .alias("replicationcontroller")
-        .account("replication-controller"),
+    Entry::new("replicationcontroller-controller", |_| {
+        Ok(vec![replicaset::controller::<ReplicationController>()])
+    })
+    .alias("replicationcontroller")
+    .account("replication-controller"),
     Entry::new("statefulset-controller", |_| Ok(vec![statefulset::controller()]))
         .alias("statefulset")
         .account("statefulset-controller"),

@@ -88,7 +88,10 @@ pub(super) fn keys<O: Owner, D: Watched>(world: &World, change: &Change, out: &m
 
 /// The pods that an owner has or might adopt. A namespace may have many pods without a controller, so these are
 /// found by their labels. Needs `PODS_BY_LABEL`.
-pub(super) fn candidate_pods<'a, O: Owner>(world: &'a World, owner: &'a O) -> impl Iterator<Item = &'a Arc<Pod>> {
+pub(super) fn candidate_pods<'a, O: Owner>(
+    world: &'a World,
+    owner: &'a O,
+) -> impl Iterator<Item = &'a Arc<Pod>> {
     let any_orphan = world.tables.pods.orphans(owner.namespace()).next();
     let labelled = any_orphan.map(|_| world.pods_labelled(owner.namespace(), owner.match_labels()));
     let orphans = labelled.into_iter().flatten().filter(|pod| pod.controller().is_none());
@@ -97,5 +100,7 @@ pub(super) fn candidate_pods<'a, O: Owner>(world: &'a World, owner: &'a O) -> im
 
 /// The steps that adopt and release replica sets or revisions.
 pub(super) fn claim<O: Owner, D: Watched>(owner: &O, table: &Table<D>) -> Vec<Step> {
-    adoption::claim(owner, adoption::candidates(owner, table), |dependent| owner.selects(dependent.metadata()))
+    adoption::claim(owner, adoption::candidates(owner, table), |dependent| {
+        owner.selects(dependent.metadata())
+    })
 }

@@ -71,14 +71,21 @@ impl<S: Replicated> Replicas<'_, S> {
     fn decision(&self) -> Decision {
         let scaling = self.scale();
         let failure = self.world.failure(S::CONTROLLER, &self.set.key());
-        let failure = failure.filter(|failure| scaling.is_some() && failure.kind == FailureKind::Other);
+        let failure =
+            failure.filter(|failure| scaling.is_some() && failure.kind == FailureKind::Other);
         // If this decision is likely to reach the wanted number, the status is left to the next one.
         let is_far = length(self.spec.replicas).abs_diff(self.active.len()) > BURST;
         let reports = scaling.is_none() || failure.is_some() || is_far;
-        let status = reports.then(|| self.status(failure)).filter(|status| Some(status) != self.set.status());
-        let report = status.map(|status| Step::Finally(Action::replace_status(&self.set.with_status(status))));
+        let status = reports
+            .then(|| self.status(failure))
+            .filter(|status| Some(status) != self.set.status());
+        let report = status
+            .map(|status| Step::Finally(Action::replace_status(&self.set.with_status(status))));
         let wait = self.availability.next_change(self.active.iter().copied());
-        Decision { steps: scaling.into_iter().chain(report).collect(), next: wait.map_or(Next::Idle, Next::After) }
+        Decision {
+            steps: scaling.into_iter().chain(report).collect(),
+            next: wait.map_or(Next::Idle, Next::After),
+        }
     }
 
     fn missing(&self) -> usize {
@@ -93,7 +100,9 @@ impl<S: Replicated> Replicas<'_, S> {
         } else if surplus > 0 {
             let order = surplus::deletion_order(world, set, &self.active, self.availability.now);
             let doomed = order.into_iter().take(surplus.min(BURST));
-            Some(Step::Each(doomed.map(|pod| adoption::delete_pod(set, S::CONTROLLER, pod)).collect()))
+            Some(Step::Each(
+                doomed.map(|pod| adoption::delete_pod(set, S::CONTROLLER, pod)).collect(),
+            ))
         } else if self.missing() > 0 && !world.is_terminating(set.namespace()) {
             let pod = adoption::pod_from_template(set, self.spec.template);
             let create = adoption::create_pod(set, S::CONTROLLER, &pod);
@@ -113,7 +122,9 @@ impl<S: Replicated> Replicas<'_, S> {
         let conditions = self.conditions(before.conditions.unwrap_or_default(), failure);
         ReplicaSetStatus {
             replicas: count(self.active.iter()),
-            fully_labeled_replicas: number(&|pod| labels.is_none_or(|all| labels::include(pod.metadata.labels.as_ref(), all))),
+            fully_labeled_replicas: number(&|pod| {
+                labels.is_none_or(|all| labels::include(pod.metadata.labels.as_ref(), all))
+            }),
             ready_replicas: number(&pods::is_ready),
             available_replicas: number(&|pod| self.availability.holds_for(pod)),
             terminating_replicas: S::COUNTS_TERMINATING.then(|| count(self.terminating.iter())),
@@ -123,7 +134,11 @@ impl<S: Replicated> Replicas<'_, S> {
         }
     }
 
-    fn conditions(&self, mut conditions: Vec<ReplicaSetCondition>, failure: Option<&Failure>) -> Vec<ReplicaSetCondition> {
+    fn conditions(
+        &self,
+        mut conditions: Vec<ReplicaSetCondition>,
+        failure: Option<&Failure>,
+    ) -> Vec<ReplicaSetCondition> {
         match failure {
             None => conditions.retain(|condition| condition.type_ != REPLICA_FAILURE),
             Some(_) if conditions.iter().any(|condition| condition.type_ == REPLICA_FAILURE) => {}

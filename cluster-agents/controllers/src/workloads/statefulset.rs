@@ -63,10 +63,14 @@ fn keys(world: &World, change: &Change, out: &mut Keys) {
 }
 
 fn decide(world: &World, key: &Key, now: Timestamp) -> Decision {
-    let Some(set) = world.tables.stateful_sets.find(key).map(|set| &**set) else { return Decision::nothing() };
+    let Some(set) = world.tables.stateful_sets.find(key).map(|set| &**set) else {
+        return Decision::nothing();
+    };
     let Some(spec) = &set.spec else { return Decision::nothing() };
     let mut steps = ownership::claim(set, &world.tables.revisions);
-    steps.extend(adoption::claim(set, ownership::candidate_pods(world, set), |pod| ordinal_in(set, pod).is_some()));
+    steps.extend(adoption::claim(set, ownership::candidate_pods(world, set), |pod| {
+        ordinal_in(set, pod).is_some()
+    }));
     if !steps.is_empty() {
         return Decision { steps, next: Next::Idle };
     }
@@ -100,10 +104,17 @@ fn report(set: &StatefulSet, status: StatefulSetStatus) -> Action {
 }
 
 /// Deletes unused revisions beyond the history limit. A negative limit keeps all.
-fn expired_revisions(history: &History<'_, StatefulSet>, members: &Members<'_>) -> impl Iterator<Item = Action> {
+fn expired_revisions(
+    history: &History<'_, StatefulSet>,
+    members: &Members<'_>,
+) -> impl Iterator<Item = Action> {
     let of_pods = members.pods.values().filter_map(|pod| pod.label(REVISION_LABEL));
-    let used: BTreeSet<&str> = of_pods.chain([members.current_revision(), members.update_revision]).collect();
-    let unused: Vec<_> = history.all().filter(|revision| !used.contains(revision.name()) && !revision.is_deleting()).collect();
+    let used: BTreeSet<&str> =
+        of_pods.chain([members.current_revision(), members.update_revision]).collect();
+    let unused: Vec<_> = history
+        .all()
+        .filter(|revision| !used.contains(revision.name()) && !revision.is_deleting())
+        .collect();
     let limit = members.spec.revision_history_limit.and_then(|limit| usize::try_from(limit).ok());
     unused.into_iter().rev().skip(limit.unwrap_or(usize::MAX)).map(Action::delete)
 }

@@ -49,11 +49,20 @@ pub(super) struct Fleet<'a> {
 }
 
 impl<'a> Fleet<'a> {
-    pub(super) fn new(world: &'a World, set: &'a DaemonSet, spec: &'a DaemonSetSpec, placements: &'a Placements, hash: &'a str, now: Timestamp) -> Self {
+    pub(super) fn new(
+        world: &'a World,
+        set: &'a DaemonSet,
+        spec: &'a DaemonSetSpec,
+        placements: &'a Placements,
+        hash: &'a str,
+        now: Timestamp,
+    ) -> Self {
         let mut by_node: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
         for pod in world.tables.pods.owned_by(set) {
             // A deleted pod that has ended does not hold up its successor.
-            if let Some(node) = target_node(pod).filter(|_| !(pod.is_deleting() && pods::is_finished(pod))) {
+            if let Some(node) =
+                target_node(pod).filter(|_| !(pod.is_deleting() && pods::is_finished(pod)))
+            {
                 by_node.entry(node).or_default().push(pod);
             }
         }
@@ -62,10 +71,18 @@ impl<'a> Fleet<'a> {
         }
         let mut sites = Vec::new();
         for (node, &placement) in &placements.eligible {
-            sites.push(Site { node, placement, pods: by_node.remove(node.as_str()).unwrap_or_default() });
+            sites.push(Site {
+                node,
+                placement,
+                pods: by_node.remove(node.as_str()).unwrap_or_default(),
+            });
         }
         for (node, pods) in by_node {
-            let placement = world.tables.nodes.named("", node).map_or(Placement::Missing, |_| Placement::Excluded);
+            let placement = world
+                .tables
+                .nodes
+                .named("", node)
+                .map_or(Placement::Missing, |_| Placement::Excluded);
             sites.push(Site { node, placement, pods });
         }
         let availability = Availability { min_ready_seconds: spec.min_ready_seconds, now };
@@ -83,14 +100,17 @@ impl<'a> Fleet<'a> {
         let limits = self.spec.update_strategy.rolling_update.clone().unwrap_or_default();
         let nodes = count(self.wanted()).max(1);
         match length(scaled(limits.max_surge.as_ref(), nodes, Round::Up)) {
-            0 => Strategy::Replace(length(scaled(limits.max_unavailable.as_ref(), nodes, Round::Up)).max(1)),
+            0 => Strategy::Replace(
+                length(scaled(limits.max_unavailable.as_ref(), nodes, Round::Up)).max(1),
+            ),
             surge => Strategy::Surge(surge),
         }
     }
 
     pub(super) fn is_updated(&self, pod: &Pod) -> bool {
         let generation = self.set.annotation(GENERATION_ANNOTATION);
-        pod.label(REVISION_LABEL) == Some(self.hash) || generation.is_some() && pod.label(GENERATION_LABEL) == generation
+        pod.label(REVISION_LABEL) == Some(self.hash)
+            || generation.is_some() && pod.label(GENERATION_LABEL) == generation
     }
 
     pub(super) fn new_pod(&self, node: &str) -> Pod {
@@ -107,7 +127,10 @@ impl<'a> Fleet<'a> {
     /// Of several pods on a node, the oldest counts.
     pub(super) fn status(&self) -> DaemonSetStatus {
         let scheduled = self.wanted().filter_map(|site| site.pods.first());
-        let unwanted = self.sites.iter().filter(|site| matches!(site.placement, Placement::Closed | Placement::Excluded));
+        let unwanted = self
+            .sites
+            .iter()
+            .filter(|site| matches!(site.placement, Placement::Closed | Placement::Excluded));
         let desired = count(self.wanted());
         let available = count(scheduled.clone().filter(|pod| self.availability.holds_for(pod)));
         DaemonSetStatus {

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use kstore_agent_machinery::objects::{nodes, pods};
 use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::kinds::Watched;
-use kstore_kubernetes_types::core::{Node, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, PodTemplateSpec, Toleration};
+use kstore_kubernetes_types::core::{
+    Node, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, PodTemplateSpec,
+    Toleration,
+};
 
 const NAME_FIELD: &str = "metadata.name";
 
@@ -45,7 +48,9 @@ impl Placements {
     pub(super) fn new(world: &World, template: &PodTemplateSpec) -> Self {
         let spec = with_tolerations(template.spec.clone().unwrap_or_default());
         let all = world.tables.nodes.all();
-        let eligible = all.filter_map(|node| Some((node.name().to_owned(), eligibility(&spec, node)?))).collect();
+        let eligible = all
+            .filter_map(|node| Some((node.name().to_owned(), eligibility(&spec, node)?)))
+            .collect();
         Self { spec, eligible }
     }
 
@@ -79,7 +84,8 @@ pub(super) fn target_node(pod: &Pod) -> Option<&str> {
     pods::node(pod).or_else(|| {
         let affinity = pod.spec.as_ref()?.affinity.as_ref()?.node_affinity.as_ref()?;
         let required = affinity.required_during_scheduling_ignored_during_execution.as_ref()?;
-        let mut fields = required.node_selector_terms.iter().flat_map(|term| &term.match_fields).flatten();
+        let mut fields =
+            required.node_selector_terms.iter().flat_map(|term| &term.match_fields).flatten();
         let by_name = fields.find(|field| field.key == NAME_FIELD && field.operator == "In")?;
         by_name.values.as_ref()?.first().map(String::as_str)
     })
@@ -88,7 +94,9 @@ pub(super) fn target_node(pod: &Pod) -> Option<&str> {
 fn eligibility(spec: &PodSpec, node: &Node) -> Option<Placement> {
     let tolerations = spec.tolerations.as_deref().unwrap_or_default();
     let is_barred = |effect: &str| {
-        nodes::taints(node).iter().any(|taint| taint.effect == effect && !nodes::is_tolerated(taint, tolerations))
+        nodes::taints(node)
+            .iter()
+            .any(|taint| taint.effect == effect && !nodes::is_tolerated(taint, tolerations))
     };
     let names_another = spec.node_name.as_ref().is_some_and(|name| name != node.name());
     if names_another || !nodes::is_selected(spec, node) || is_barred("NoExecute") {
@@ -108,7 +116,9 @@ fn with_tolerations(mut spec: PodSpec) -> PodSpec {
             ..Toleration::default()
         };
         for own in tolerations.iter_mut() {
-            if (&own.key, &own.operator, &own.effect) == (&forever.key, &forever.operator, &forever.effect) {
+            if (&own.key, &own.operator, &own.effect)
+                == (&forever.key, &forever.operator, &forever.effect)
+            {
                 own.toleration_seconds = None;
             }
         }

@@ -27,7 +27,14 @@ pub(super) struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     pub(super) fn of(fleet: &'a Fleet<'a>, failed_pods: &mut FailedPods) -> Self {
-        let mut plan = Self { fleet, strategy: fleet.strategy(), events: Vec::new(), create_on: Vec::new(), delete: Vec::new(), back_off: None };
+        let mut plan = Self {
+            fleet,
+            strategy: fleet.strategy(),
+            events: Vec::new(),
+            create_on: Vec::new(),
+            delete: Vec::new(),
+            back_off: None,
+        };
         for site in &fleet.sites {
             match site.placement {
                 Placement::Wanted | Placement::Closed => {
@@ -36,7 +43,9 @@ impl<'a> Plan<'a> {
                 }
                 Placement::Excluded => plan.delete.extend(remaining(site)),
                 // Bound pods are left to the pod garbage collector.
-                Placement::Missing => plan.delete.extend(remaining(site).filter(|pod| pods::node(pod).is_none())),
+                Placement::Missing => {
+                    plan.delete.extend(remaining(site).filter(|pod| pods::node(pod).is_none()))
+                }
             }
         }
         if plan.create_on.is_empty() && plan.delete.is_empty() {
@@ -55,7 +64,8 @@ impl<'a> Plan<'a> {
         let mut steps: Vec<Step> = self.events.into_iter().map(Step::One).collect();
         if !self.delete.is_empty() {
             let doomed = self.delete.iter().take(BURST);
-            steps.push(Step::Each(doomed.map(|pod| adoption::delete_pod(set, NAME, pod)).collect()));
+            steps
+                .push(Step::Each(doomed.map(|pod| adoption::delete_pod(set, NAME, pod)).collect()));
         }
         if !self.create_on.is_empty() {
             let new = self.create_on.iter().take(BURST).map(|node| fleet.new_pod(node));
@@ -71,7 +81,9 @@ impl<'a> Plan<'a> {
             if pods::phase(pod) == "Succeeded" {
                 let message = format!("Found succeeded {subject}, will try to delete it");
                 self.events.push(Action::event(set, NAME, "SucceededDaemonPod", message));
-            } else if let Err(wait) = failed_pods.try_replace(site.node, self.fleet.availability.now) {
+            } else if let Err(wait) =
+                failed_pods.try_replace(site.node, self.fleet.availability.now)
+            {
                 self.back_off = Some(self.back_off.map_or(wait, |other| other.min(wait)));
                 continue;
             } else {
@@ -87,7 +99,10 @@ impl<'a> Plan<'a> {
         let active = remaining(site).filter(|pod| !pods::is_finished(pod));
         let is_vacant = if let Strategy::Surge(_) = self.strategy {
             let (new, old): (Vec<_>, Vec<_>) = active.partition(|pod| self.fleet.is_updated(pod));
-            let is_relieved = new.first().zip(old.first()).is_some_and(|(new, old)| self.is_available(new) || !pods::is_ready(old));
+            let is_relieved = new
+                .first()
+                .zip(old.first())
+                .is_some_and(|(new, old)| self.is_available(new) || !pods::is_ready(old));
             self.delete.extend(new.iter().skip(1));
             self.delete.extend(old.iter().skip(if is_relieved { 0 } else { 1 }));
             remaining(site).next().is_none()
@@ -103,7 +118,8 @@ impl<'a> Plan<'a> {
     /// Deletes all outdated pods that are unavailable, and available ones until `most` nodes are unavailable.
     fn replace(&mut self, most: usize) {
         let (mut unavailable, mut candidates) = (0, Vec::new());
-        let counted = |site: &&Site<'_>| site.placement == Placement::Wanted || !site.pods.is_empty();
+        let counted =
+            |site: &&Site<'_>| site.placement == Placement::Wanted || !site.pods.is_empty();
         for site in self.fleet.sites.iter().filter(counted) {
             let pod = only_pod(site);
             let outdated = pod.filter(|pod| !self.fleet.is_updated(pod));
@@ -133,7 +149,8 @@ impl<'a> Plan<'a> {
         }
         let surging = fleet.sites.iter().filter(|site| remaining(site).count() > 1).count();
         self.create_on.extend(candidates.into_iter().take(most.saturating_sub(surging)));
-        let available = fleet.sites.iter().filter(|site| remaining(site).any(|pod| self.is_available(pod)));
+        let available =
+            fleet.sites.iter().filter(|site| remaining(site).any(|pod| self.is_available(pod)));
         let spare = available.count().saturating_sub(fleet.wanted().count());
         self.delete.extend(on_closed_nodes.into_iter().take(spare));
     }

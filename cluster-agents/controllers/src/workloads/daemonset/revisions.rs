@@ -33,8 +33,13 @@ fn label<K: Watched>(object: &K, hash: &str) -> Action {
 }
 
 /// Deletes as many unused revisions as there are old ones beyond the history limit.
-pub(super) fn expired(history: &History<'_, DaemonSet>, pods: &[&Pod], spec: &DaemonSetSpec) -> Vec<Action> {
-    let surplus = history.old.len().saturating_sub(spec.revision_history_limit.map_or(usize::MAX, length));
+pub(super) fn expired(
+    history: &History<'_, DaemonSet>,
+    pods: &[&Pod],
+    spec: &DaemonSetSpec,
+) -> Vec<Action> {
+    let surplus =
+        history.old.len().saturating_sub(spec.revision_history_limit.map_or(usize::MAX, length));
     if surplus == 0 {
         return Vec::new();
     }

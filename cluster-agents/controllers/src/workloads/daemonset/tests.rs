@@ -77,8 +77,13 @@ fn pods_follow_nodes_that_come_go_and_are_tainted() {
     let mut cluster = Cluster::new(2, &json!({}));
     cluster.server.put(node("new", "1"));
     cluster.server.remove("Node", "n0");
-    cluster.server.patch("Node", "n1", &json!({"spec": {"taints": [{"key": "a", "effect": "NoExecute"}]}}));
+    cluster.server.patch(
+        "Node",
+        "n1",
+        &json!({"spec": {"taints": [{"key": "a", "effect": "NoExecute"}]}}),
+    );
     cluster.settle();
-    let nodes = cluster.server.world.tables.pods.all().filter_map(|pod| placement::target_node(pod));
+    let nodes =
+        cluster.server.world.tables.pods.all().filter_map(|pod| placement::target_node(pod));
     assert_eq!(nodes.collect::<Vec<_>>(), ["new"]);
 }

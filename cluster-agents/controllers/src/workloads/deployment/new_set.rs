@@ -42,7 +42,11 @@ impl Plan<'_> {
         let noted = set.annotation(REVISION).unwrap_or_default().to_owned();
         self.note_revision(&noted);
         if status::find(self.after.status.as_ref(), "Progressing").is_none() {
-            self.note_progress("True", "FoundNewReplicaSet", format!("Found new replica set {:?}", set.name()));
+            self.note_progress(
+                "True",
+                "FoundNewReplicaSet",
+                format!("Found new replica set {:?}", set.name()),
+            );
         }
         self.new = Some(set);
     }
@@ -64,7 +68,9 @@ impl Plan<'_> {
         }
         let failed = |why: &str| format!("Failed to create new replica set {name:?}: {why}");
         let failure = world.failure(NAME, &self.before.key());
-        if let Some(refusal) = failure.filter(|why| why.kind == FailureKind::Other && !why.is_ambiguous()) {
+        if let Some(refusal) =
+            failure.filter(|why| why.kind == FailureKind::Other && !why.is_ambiguous())
+        {
             // The refusal goes into the status before the next attempt.
             self.note_progress("False", CREATE_ERROR, failed(&refusal.message));
             if status::differs(self.before, &self.after) {
@@ -83,7 +89,11 @@ impl Plan<'_> {
             self.event(format!("Scaled up replica set {name} from 0 to {size}"));
         }
         self.note_revision(&revision);
-        self.note_progress("True", "NewReplicaSetCreated", format!("Created new replica set {name:?}"));
+        self.note_progress(
+            "True",
+            "NewReplicaSetCreated",
+            format!("Created new replica set {name:?}"),
+        );
     }
 
     fn note_progress(&mut self, truth: &str, reason: &str, message: String) {
@@ -125,7 +135,6 @@ impl Plan<'_> {
             ..ReplicaSet::default()
         }
     }
-
 }
 
 /// Passes a deployment's annotations on to its new set and counts its revision up; whether that
@@ -161,4 +170,3 @@ fn longer_history(history: &str, revision: &str) -> String {
     }
     kept.to_owned()
 }
-

@@ -30,7 +30,8 @@ impl<'a> Plan<'a> {
         let own = || world.tables.replica_sets.owned_by(deployment).map(|set| &**set);
         let new = rollout::find_new(deployment, own()).cloned();
         let name = new.as_ref().map(Watched::name);
-        let mut old: Vec<ReplicaSet> = own().filter(|set| Some(set.name()) != name).cloned().collect();
+        let mut old: Vec<ReplicaSet> =
+            own().filter(|set| Some(set.name()) != name).cloned().collect();
         old.sort_by_key(rollout::age);
         Self {
             now,
@@ -94,4 +95,3 @@ impl<'a> Plan<'a> {
         Decision { steps, next }
     }
 }
-

@@ -18,7 +18,8 @@ pub(super) fn roll_back(plan: &Plan<'_>, requested: i64) -> Action {
     let (deployment, name) = (plan.before, plan.before.name());
     let revision = if requested == 0 { plan.newest_old_revision() } else { requested };
     let has_revision = |set: &&ReplicaSet| rollout::revision(set) == revision;
-    let not_found = |message| Note::warning(deployment, NAME, "DeploymentRollbackRevisionNotFound", message);
+    let not_found =
+        |message| Note::warning(deployment, NAME, "DeploymentRollbackRevisionNotFound", message);
     let mut changed = deployment.clone();
     changed.metadata.annotations.get_or_insert_default().remove(ROLLBACK_TO);
     let note = if revision == 0 {
@@ -28,7 +29,9 @@ pub(super) fn roll_back(plan: &Plan<'_>, requested: i64) -> Action {
         let message = format!("Rolled back deployment {name:?} to revision {revision}");
         Note::normal(deployment, NAME, "DeploymentRollback", message)
     } else if plan.new.iter().any(|set| has_revision(&set)) {
-        let message = format!("The rollback revision contains the same template as current deployment {name:?}");
+        let message = format!(
+            "The rollback revision contains the same template as current deployment {name:?}"
+        );
         Note::warning(deployment, NAME, "DeploymentRollbackTemplateUnchanged", message)
     } else {
         not_found("Unable to find the revision to rollback to.")

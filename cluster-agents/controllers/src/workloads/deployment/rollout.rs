@@ -71,7 +71,10 @@ pub(super) fn staying(set: &ReplicaSet) -> i32 {
 
 /// Whether a set wants no pods, and its controller has confirmed that it has none.
 pub(super) fn is_empty(set: &ReplicaSet) -> bool {
-    size(set) == 0 && set.status.as_ref().is_some_and(|status| status.replicas == 0 && status.observed_generation >= set.metadata.generation)
+    size(set) == 0
+        && set.status.as_ref().is_some_and(|status| {
+            status.replicas == 0 && status.observed_generation >= set.metadata.generation
+        })
 }
 
 pub(super) fn sizes<'a>(sets: impl IntoIterator<Item = &'a ReplicaSet>) -> i32 {

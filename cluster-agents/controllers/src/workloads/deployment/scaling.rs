@@ -171,7 +171,6 @@ impl Plan<'_> {
         self.changed.insert(name);
         before != size
     }
-
 }
 
 /// Notes on a set for which size of the deployment it was sized; whether that changed anything.

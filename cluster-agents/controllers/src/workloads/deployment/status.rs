@@ -113,7 +113,8 @@ pub(super) fn next_check(deployment: &Deployment, now: Timestamp) -> Next {
         return Next::Idle;
     }
     // A deadline that has passed without being exceeded, as in a pause, needs no further look.
-    let wait = due(deployment, condition).and_then(|due| Duration::try_from(due.duration_since(now)).ok());
+    let wait =
+        due(deployment, condition).and_then(|due| Duration::try_from(due.duration_since(now)).ok());
     wait.map_or(Next::Idle, |wait| Next::After(wait + Duration::from_secs(1)))
 }
 
@@ -162,11 +163,9 @@ impl Plan<'_> {
         let wanted = rollout::wanted(self.before);
         let least = wanted - rollout::max_unavailable(self.before);
         let sum = |read: &dyn Fn(&ReplicaSet) -> i32| rollout::total(self.all().map(read));
-        let of =
-            |set: &ReplicaSet,
-             read: fn(&ReplicaSetStatus) -> i32| {
-                set.status.as_ref().map_or(0, read)
-            };
+        let of = |set: &ReplicaSet, read: fn(&ReplicaSetStatus) -> i32| {
+            set.status.as_ref().map_or(0, read)
+        };
         let available = sum(&rollout::available);
         let counts = DeploymentStatus {
             observed_generation: self.before.metadata.generation,

@@ -16,7 +16,11 @@ fn rolling(surge: &Value, missing: &Value) -> Value {
 }
 
 fn controllers() -> Vec<Controller> {
-    vec![controller::controller(), replicaset::controller::<super::ReplicaSet>(), kstore_agent_testing::kubelet()]
+    vec![
+        controller::controller(),
+        replicaset::controller::<super::ReplicaSet>(),
+        kstore_agent_testing::kubelet(),
+    ]
 }
 
 fn cluster() -> Server {
@@ -180,10 +184,21 @@ fn pods_that_an_old_set_has_yet_to_delete_do_not_count_as_available() {
     server.settle(&mut [controller::controller()]);
     // The old set still reports ten pods when one of the new set becomes available.
     let set = |server: &Server, revision| {
-        server.world.tables.replica_sets.all().find(|set| rollout::revision(set) == revision).unwrap().clone()
+        server
+            .world
+            .tables
+            .replica_sets
+            .all()
+            .find(|set| rollout::revision(set) == revision)
+            .unwrap()
+            .clone()
     };
     let new = set(&server, 2);
-    server.patch("ReplicaSet", new.name(), &json!({"status": {"replicas": 5, "availableReplicas": 1}}));
+    server.patch(
+        "ReplicaSet",
+        new.name(),
+        &json!({"status": {"replicas": 5, "availableReplicas": 1}}),
+    );
     server.settle(&mut [controller::controller()]);
     assert_eq!(rollout::size(&set(&server, 1)), 7);
 }

@@ -27,7 +27,12 @@ struct Usefulness<'a> {
     uid: &'a str,
 }
 
-pub(super) fn deletion_order<'a, S: Replicated>(world: &World, set: &S, active: &[&'a Pod], now: Timestamp) -> Vec<&'a Pod> {
+pub(super) fn deletion_order<'a, S: Replicated>(
+    world: &World,
+    set: &S,
+    active: &[&'a Pod],
+    now: Timestamp,
+) -> Vec<&'a Pod> {
     let relatives = relatives_by_node(world, set);
     // Ages count by their logarithm, so that pods of about the same age go in the random order of their uids.
     let age = |since: Option<Timestamp>| now.duration_since(since?).as_nanos().checked_ilog2();
@@ -36,7 +41,10 @@ pub(super) fn deletion_order<'a, S: Replicated>(world: &World, set: &S, active: 
         is_scheduled: pods::node(pod).is_some(),
         phase: ["Unknown", "Running"].iter().position(|phase| *phase == pods::phase(pod)),
         is_ready: pods::is_ready(pod),
-        deletion_cost: pod.annotation(DELETION_COST).and_then(|cost| cost.parse().ok()).unwrap_or(0),
+        deletion_cost: pod
+            .annotation(DELETION_COST)
+            .and_then(|cost| cost.parse().ok())
+            .unwrap_or(0),
         relatives_on_node: Reverse(relatives.get(&pods::node(pod)).copied()),
         ready_for: age(pods::ready_since(pod)),
         restarts: Reverse(restarts(pod)),
@@ -47,7 +55,10 @@ pub(super) fn deletion_order<'a, S: Replicated>(world: &World, set: &S, active: 
 }
 
 /// For each node, the active pods of all sets that have the same controller as this one.
-fn relatives_by_node<'a, S: Replicated>(world: &'a World, set: &S) -> BTreeMap<Option<&'a str>, usize> {
+fn relatives_by_node<'a, S: Replicated>(
+    world: &'a World,
+    set: &S,
+) -> BTreeMap<Option<&'a str>, usize> {
     let mut counts = BTreeMap::new();
     let Some(owner) = set.controller() else { return counts };
     for sibling in S::table(world).controlled(set.namespace(), &owner.uid) {
@@ -63,7 +74,8 @@ fn restarts(pod: &Pod) -> (i32, i32) {
     let (Some(spec), Some(status)) = (&pod.spec, &pod.status) else { return (0, 0) };
     let sidecars = spec.init_containers.iter().flatten().filter(|init| pods::is_sidecar(init));
     let names: BTreeSet<&String> = sidecars.map(|sidecar| &sidecar.name).collect();
-    let sidecars = status.init_container_statuses.iter().flatten().filter(|init| names.contains(&init.name));
+    let sidecars =
+        status.init_container_statuses.iter().flatten().filter(|init| names.contains(&init.name));
     let containers = status.container_statuses.iter().flatten();
     (
         containers.map(|status| status.restart_count).max().unwrap_or(0),

@@ -140,7 +140,8 @@ fn a_set_that_goes_away_neither_adopts_nor_creates() {
 #[test]
 fn a_failure_to_create_is_a_condition_until_it_is_over() {
     let (mut server, _) = with_set(1);
-    server.refuse = |action| matches!(action, Action::Create { .. }).then(|| Failure::other("exceeded quota"));
+    server.refuse =
+        |action| matches!(action, Action::Create { .. }).then(|| Failure::other("exceeded quota"));
     for _ in 0..2 {
         server.settle(&mut [controller::<ReplicaSet>()]);
         server.advance(1);

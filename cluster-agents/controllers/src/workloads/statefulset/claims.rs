@@ -11,7 +11,9 @@ use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::index::Index;
 use kstore_agent_machinery::world::kinds::{Key, Kind, Watched, controller_reference};
 use kstore_kubernetes_types::apps::StatefulSet;
-use kstore_kubernetes_types::core::{PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, Pod, Volume};
+use kstore_kubernetes_types::core::{
+    PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, Pod, Volume,
+};
 use kstore_kubernetes_types::meta::OwnerReference;
 
 use super::NAME;
@@ -24,7 +26,9 @@ pub(super) static SETS_BY_CLAIM_PREFIX: Index<StatefulSet> = Index {
     kind: Kind::StatefulSet,
     entries: |set| {
         let templates = set.spec.iter().flat_map(|spec| &spec.volume_claim_templates).flatten();
-        templates.map(|claim| format!("{}/{}-{}", set.namespace(), claim.name(), set.name())).collect()
+        templates
+            .map(|claim| format!("{}/{}-{}", set.namespace(), claim.name(), set.name()))
+            .collect()
     },
 };
 
@@ -60,11 +64,18 @@ impl Claims<'_> {
     /// The templates by the names of their claims. Of two templates with one name the last counts.
     fn templates(&self) -> BTreeMap<String, &PersistentVolumeClaim> {
         let templates = self.members.spec.volume_claim_templates.iter().flatten();
-        templates.map(|template| (format!("{}-{}", template.name(), self.pod_name), template)).collect()
+        templates
+            .map(|template| (format!("{}-{}", template.name(), self.pod_name), template))
+            .collect()
     }
 
     fn find(&self, name: &str) -> Option<&PersistentVolumeClaim> {
-        self.members.world.tables.claims.named(self.members.set.namespace(), name).map(AsRef::as_ref)
+        self.members
+            .world
+            .tables
+            .claims
+            .named(self.members.set.namespace(), name)
+            .map(AsRef::as_ref)
     }
 
     pub(super) fn existing(&self) -> impl Iterator<Item = &PersistentVolumeClaim> {
@@ -74,7 +85,9 @@ impl Claims<'_> {
     pub(super) fn are_mounted_by(&self, pod: &Pod) -> bool {
         let volumes = pod.spec.iter().flat_map(|spec| &spec.volumes).flatten();
         let mounted: BTreeSet<(&str, &String)> = volumes
-            .filter_map(|volume| Some((volume.name.as_str(), &volume.persistent_volume_claim.as_ref()?.claim_name)))
+            .filter_map(|volume| {
+                Some((volume.name.as_str(), &volume.persistent_volume_claim.as_ref()?.claim_name))
+            })
             .collect();
         self.templates().iter().all(|(name, template)| mounted.contains(&(template.name(), name)))
     }
@@ -85,16 +98,25 @@ impl Claims<'_> {
         let names: BTreeSet<&str> = templates.values().map(|template| template.name()).collect();
         let claimed = templates.into_iter().map(|(claim_name, template)| {
             let source = PersistentVolumeClaimVolumeSource { claim_name, ..Default::default() };
-            Volume { name: template.name().to_owned(), persistent_volume_claim: Some(source.into()), ..Volume::default() }
+            Volume {
+                name: template.name().to_owned(),
+                persistent_volume_claim: Some(source.into()),
+                ..Volume::default()
+            }
         });
         let volumes = &mut pod.spec.get_or_insert_default().volumes;
-        let others = volumes.take().into_iter().flatten().filter(|volume| !names.contains(volume.name.as_str()));
+        let others = volumes
+            .take()
+            .into_iter()
+            .flatten()
+            .filter(|volume| !names.contains(volume.name.as_str()));
         *volumes = Some(claimed.chain(others).collect());
     }
 
     /// Whether a claim of a pod that was scaled away has yet to be collected.
     pub(super) fn await_collection(&self) -> bool {
-        self.deleted_when_scaled && self.existing().flat_map(owners).any(|owner| self.names_pod(owner))
+        self.deleted_when_scaled
+            && self.existing().flat_map(owners).any(|owner| self.names_pod(owner))
     }
 
     pub(super) fn create_missing(&self) -> impl Iterator<Item = Action> {
@@ -129,7 +151,8 @@ impl Claims<'_> {
     /// Warns of the claims that the retention policy cannot be applied to. The spelling is upstream's.
     pub(super) fn conflict_warnings(&self) -> impl Iterator<Item = Action> {
         let has_policy = self.deleted_with_set || self.deleted_when_scaled;
-        let foreign = self.existing().filter(move |claim| has_policy && self.has_other_controller(claim));
+        let foreign =
+            self.existing().filter(move |claim| has_policy && self.has_other_controller(claim));
         foreign.map(|claim| {
             let message = format!(
                 "PersistentVolumeClaim {} has a conflicting OwnerReference that acts as a manging \

@@ -7,7 +7,9 @@ use jiff::Timestamp;
 use kstore_agent_machinery::objects::{adoption, pods};
 use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::kinds::Watched;
-use kstore_kubernetes_types::apps::{ControllerRevision, StatefulSet, StatefulSetSpec, StatefulSetStatus};
+use kstore_kubernetes_types::apps::{
+    ControllerRevision, StatefulSet, StatefulSetSpec, StatefulSetStatus,
+};
 use kstore_kubernetes_types::core::Pod;
 
 use crate::workloads::availability::Availability;
@@ -97,7 +99,10 @@ impl<'a> Members<'a> {
     }
 
     pub(super) fn new_pod(&self, ordinal: Ordinal) -> Pod {
-        let kept = self.current.filter(|_| self.keeps_current_revision(ordinal)).and_then(history::template_of);
+        let kept = self
+            .current
+            .filter(|_| self.keeps_current_revision(ordinal))
+            .and_then(history::template_of);
         let (template, revision) = match &kept {
             Some(template) => (template, self.current_revision()),
             None => (&self.spec.template, self.update_revision),
@@ -128,7 +133,9 @@ impl<'a> Members<'a> {
     pub(super) fn status(&self, outdated: &[Ordinal]) -> StatefulSetStatus {
         let of_revision = |name: &str| {
             count(self.pods.iter().filter(|(ordinal, pod)| {
-                pod.label(REVISION_LABEL) == Some(name) && !pod.is_deleting() && !outdated.contains(ordinal)
+                pod.label(REVISION_LABEL) == Some(name)
+                    && !pod.is_deleting()
+                    && !outdated.contains(ordinal)
             }))
         };
         let ready = self.pods.values().filter(|pod| is_running_and_ready(pod));

@@ -41,7 +41,8 @@ impl Plan {
             }
         }
         let all = members.pods.iter().map(|(ordinal, pod)| (*ordinal, *pod));
-        let condemned: Vec<_> = all.filter(|(ordinal, _)| !members.ordinals.contains(ordinal)).collect();
+        let condemned: Vec<_> =
+            all.filter(|(ordinal, _)| !members.ordinals.contains(ordinal)).collect();
         plan.scale_down(members, &condemned);
         if members.is_rolling() && (condemned.is_empty() || !members.is_ordered()) {
             for (ordinal, pod) in next_to_update(members) {
@@ -123,16 +124,23 @@ impl Plan {
 /// The API server keeps `maxUnavailable` only with the gate `MaxUnavailableStatefulSet`, so the field stands for the gate.
 fn next_to_update<'a>(members: &Members<'a>) -> Vec<(Ordinal, &'a Pod)> {
     let rolling = members.spec.update_strategy.rolling_update.as_ref();
-    let lowest = members.ordinals.start + rolling.map_or(0, |rolling| Ordinal::from(rolling.partition));
-    let replicas = members.pods.range(members.ordinals.clone()).map(|(ordinal, pod)| (*ordinal, *pod));
+    let lowest =
+        members.ordinals.start + rolling.map_or(0, |rolling| Ordinal::from(rolling.partition));
+    let replicas =
+        members.pods.range(members.ordinals.clone()).map(|(ordinal, pod)| (*ordinal, *pod));
     let healthy = replicas.clone().filter(|(_, pod)| members.is_healthy(pod));
     let outdated = replicas.rev().filter(|(ordinal, pod)| {
-        *ordinal >= lowest && pods::is_active(pod) && pod.label(REVISION_LABEL) != Some(members.update_revision)
+        *ordinal >= lowest
+            && pods::is_active(pod)
+            && pod.label(REVISION_LABEL) != Some(members.update_revision)
     });
     let Some(limit) = rolling.and_then(|rolling| rolling.max_unavailable.as_ref()) else {
-        let is_healthy = |ordinal| members.pods.get(&ordinal).is_some_and(|pod| members.is_healthy(pod));
+        let is_healthy =
+            |ordinal| members.pods.get(&ordinal).is_some_and(|pod| members.is_healthy(pod));
         let highest = outdated.take(1);
-        return highest.filter(|(ordinal, _)| (ordinal + 1..members.ordinals.end).all(is_healthy)).collect();
+        return highest
+            .filter(|(ordinal, _)| (ordinal + 1..members.ordinals.end).all(is_healthy))
+            .collect();
     };
     let wanted = members.spec.replicas.unwrap_or(1);
     let room = scaled(Some(limit), wanted, Round::Down).max(1) - (wanted - count(healthy));

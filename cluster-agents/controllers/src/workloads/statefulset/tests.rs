@@ -20,7 +20,8 @@ fn settle(server: &mut Server) {
 
 /// Changes the template, and returns the pods that are deleted before any of them has ended.
 fn first_deleted_by_an_update(strategy: &Value) -> Vec<String> {
-    let mut server = with_set(&json!({"replicas": 5, "updateStrategy": {"rollingUpdate": strategy}}));
+    let mut server =
+        with_set(&json!({"replicas": 5, "updateStrategy": {"rollingUpdate": strategy}}));
     settle(&mut server);
     server.patch("StatefulSet", "db", &json!({"spec": {"template": template("x:2")}}));
     server.settle(&mut [controller()]);
@@ -47,7 +48,9 @@ fn an_update_without_a_partition_ends() {
 
 #[test]
 fn the_largest_set_is_created_in_bursts() {
-    let mut server = with_set(&json!({"replicas": i32::MAX, "ordinals": {"start": i32::MAX}, "podManagementPolicy": "Parallel"}));
+    let mut server = with_set(
+        &json!({"replicas": i32::MAX, "ordinals": {"start": i32::MAX}, "podManagementPolicy": "Parallel"}),
+    );
     server.round(&mut [controller()]);
     server.round(&mut [controller()]);
     assert_eq!(server.world.tables.pods.len(), 500);
