@@ -11,6 +11,7 @@ const AREAS: &[&[Entry]] = &[
     crate::cleanup::CONTROLLERS,
     crate::nodes::CONTROLLERS,
     crate::storage::CONTROLLERS,
+    crate::devices::CONTROLLERS,
     crate::identity::CONTROLLERS,
 ];
 

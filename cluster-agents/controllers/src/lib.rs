@@ -4,6 +4,7 @@ mod catalogue;
 mod options;
 
 mod cleanup;
+mod devices;
 mod identity;
 mod network;
 mod nodes;

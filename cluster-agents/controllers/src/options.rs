@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kstore_agent_machinery::flags::{FILE, Flag, duration, optional, parsed};
+use kstore_agent_machinery::flags::{BOOL, FILE, Flag, duration, optional, parsed};
 use kstore_pki::{Pair, SigningKey};
 
 use crate::Signer;
@@ -16,6 +16,14 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 pub struct ControllerOptions {
     /// Which of them run: `*` for those that are on by default, `name`, `-name`, separated by commas.
     pub controllers: String,
+
+    // Storage.
+    /// How often a pending claim repeats the event that says what it waits for.
+    pub claim_binder_sync_period: Duration,
+    /// Whether external provisioners are asked for volumes.
+    pub enable_dynamic_provisioning: bool,
+    /// Whether an unready node keeps a volume that it does not unmount.
+    pub disable_force_detach_on_timeout: bool,
 
     // Identity.
     /// The certificates, as PEM, that are published to every namespace as those of the API server's authority.
@@ -38,6 +46,10 @@ impl Default for ControllerOptions {
     fn default() -> Self {
         Self {
             controllers: "*".to_owned(),
+            // Storage.
+            claim_binder_sync_period: Duration::from_secs(15),
+            enable_dynamic_provisioning: true,
+            disable_force_detach_on_timeout: false,
             // Identity.
             root_ca: None,
             service_account_key: None,
@@ -72,6 +84,24 @@ pub const FLAGS: &[Flag<ControllerOptions>] = &[
         value: "LIST",
         help: "which run: * for the usual ones, NAME, -NAME (*)",
         set: |options, text| parsed(&mut options.controllers, text),
+    },
+    Flag {
+        name: "pvclaimbinder-sync-period",
+        value: "DURATION",
+        help: "how often a pending claim repeats its event (15s)",
+        set: |options, text| duration(&mut options.claim_binder_sync_period, text),
+    },
+    Flag {
+        name: "enable-dynamic-provisioning",
+        value: BOOL,
+        help: "ask external provisioners for volumes (true)",
+        set: |options, text| parsed(&mut options.enable_dynamic_provisioning, text),
+    },
+    Flag {
+        name: "disable-force-detach-on-timeout",
+        value: BOOL,
+        help: "never take a mounted volume from an unready node (false)",
+        set: |options, text| parsed(&mut options.disable_force_detach_on_timeout, text),
     },
     Flag {
         name: "root-ca-file",
