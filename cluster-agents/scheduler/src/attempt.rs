@@ -10,6 +10,7 @@ use kstore_agent_machinery::action::{Step, Task};
 
 use crate::extender::{Advice, Panel};
 use crate::plugin::{Cycle, PreFilter, Rejection};
+use crate::plugins::dynamic_resources;
 use crate::preemption::{Candidate, Finding};
 use crate::profile::{Instance, PluginId, Profile};
 use crate::rejection::{self, Code};
@@ -51,6 +52,8 @@ pub(crate) enum Nomination {
 /// What has been found out about the nodes that are not feasible.
 #[derive(Default)]
 struct Diagnosis {
+    /// The plugin after which no `pre_filter` ran.
+    ended_by: Option<PluginId>,
     rejected: Vec<(NodeId, Rejection)>,
     rejectors: BTreeSet<PluginId>,
     /// A rejection of all nodes at once, by `pre_filter`.
@@ -223,6 +226,7 @@ impl<'a> Attempt<'a> {
                 }
             }
             if diagnosis.overall.as_ref().is_some_and(|all| all.code != Code::Unschedulable) {
+                diagnosis.ended_by = Some(id);
                 return Some(Vec::new());
             }
             active.push(id);
@@ -267,12 +271,32 @@ impl<'a> Attempt<'a> {
         all.find(|one| one.code == Code::Error).map(|error| Verdict::Error(error.message()))
     }
 
+    /// Whether the pod was rejected before the `pre_filter` of `DynamicResources`. Upstream's plugin then fails
+    /// to find its cycle state, which ends `PostFilter` and shows in the message.
+    fn ended_before_devices(&self) -> bool {
+        let from_last =
+            self.profile.filter.iter().skip_while(|id| Some(**id) != self.diagnosis.ended_by);
+        from_last
+            .skip(1)
+            .any(|&id| self.filters.plugins[id].row.name == dynamic_resources::ROW.name)
+    }
+
     /// No node is feasible: runs `post_filter` and preemption.
     fn refuse(mut self, cursor: &mut usize) -> Verdict {
         if let Some(error) = self.error() {
             return error;
         }
         let cycle = self.filters.cycle;
+        if self.ended_before_devices() {
+            let message = self.diagnosis.message(cycle.snapshot.nodes().len()) + " not found";
+            let rejectors = self.diagnosis.rejectors;
+            return Verdict::Unschedulable(Refusal {
+                message,
+                rejectors,
+                nomination: Nomination::Keep,
+                steps: Vec::new(),
+            });
+        }
         let (mut remarks, mut steps) = (Vec::new(), Vec::new());
         for &id in &self.profile.post_filter {
             let outcome = self.filters.plugins[id].plugin.post_filter(&cycle);

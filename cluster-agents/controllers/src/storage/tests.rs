@@ -107,3 +107,11 @@ fn pods_with_different_selinux_levels_are_both_told_once() {
     let begin = "SELinuxLabelConflict: SELinuxLabel \":::s0:c2\" conflicts with pod a that uses";
     assert!(server.events[0].starts_with(begin), "{:?}", server.events);
 }
+
+#[test]
+fn an_attachment_has_the_name_that_kubelets_compute() {
+    let mut server = Server::with([claim(), volume(), node("n"), pod("a", "n")]);
+    server.settle(&mut [attach_detach::controller(&ControllerOptions::default())]);
+    let name = "csi-9072ed11cc1acb5fa433a877ff339b6311d013f33bddd1d0092711a8ace5b16d";
+    assert!(server.find("VolumeAttachment", name).is_some());
+}

@@ -2,11 +2,13 @@
 
 mod basic;
 mod default_selector;
+pub(crate) mod dynamic_resources;
 mod image_locality;
 mod node_affinity;
 mod pod_affinity;
 mod resource_scores;
 mod resources_fit;
+mod storage;
 mod taint_toleration;
 mod topology_spread;
 
@@ -50,7 +52,14 @@ pub(crate) static REGISTRY: &[Row] = &[
     Row { weight: 3, ..row("TaintToleration", plain::<taint_toleration::TaintToleration>) },
     Row { weight: 2, ..row("NodeAffinity", node_affinity::build) },
     row("NodePorts", plain::<basic::NodePorts>),
-    row("NodeResourcesFit", resources_fit::build),
+    Row {
+        indexes: &[&dynamic_resources::extended::CLASSES_BY_RESOURCE],
+        ..row("NodeResourcesFit", resources_fit::build)
+    },
+    storage::restrictions::ROW,
+    storage::limits::ROW,
+    storage::binding::ROW,
+    storage::zone::ROW,
     Row {
         weight: 2,
         kinds: &[Kind::ReplicationController, Kind::ReplicaSet, Kind::StatefulSet],
@@ -58,6 +67,7 @@ pub(crate) static REGISTRY: &[Row] = &[
         ..row("PodTopologySpread", topology_spread::build)
     },
     Row { weight: 2, kinds: &[Kind::Namespace], ..row("InterPodAffinity", pod_affinity::build) },
+    dynamic_resources::ROW,
     Row { indexes: &[&preemption::BUDGETS], ..row(preemption::NAME, plain::<basic::BuiltIn>) },
     row("NodeResourcesBalancedAllocation", resource_scores::build_balanced),
     row("ImageLocality", plain::<image_locality::ImageLocality>),

@@ -1,10 +1,12 @@
 //! `NodeResourcesFit`: a node must have room for a pod's requests.
 
 use kstore_agent_machinery::world::World;
+use kstore_agent_machinery::world::kinds::Object;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
+use super::dynamic_resources::extended;
 use super::resource_scores::Strategy;
 use crate::config;
 use crate::plugin::{Cycle, Event, Hint, Plugin, PreFilter, Rejection};
@@ -49,7 +51,7 @@ impl NodeResourcesFit {
 }
 
 impl Plugin for NodeResourcesFit {
-    fn hint<'a>(&'a self, _world: &'a World, event: Event<'a>) -> Hint<'a> {
+    fn hint<'a>(&'a self, world: &'a World, event: Event<'a>) -> Hint<'a> {
         match event {
             Event::Pod { new: None, .. } => Hint::Everybody,
             Event::Pod { old: Some(old), new: Some(new) } if old.requests != new.requests => {
@@ -58,10 +60,14 @@ impl Plugin for NodeResourcesFit {
             Event::Node { old, new: Some(new) } => {
                 let before = old.map(node::allocatable).unwrap_or_default();
                 Hint::those(move |pod| {
-                    let wanted = self.wanted_by(pod);
+                    let mut wanted = self.wanted_by(pod);
+                    wanted.scalars.retain(|name, _| extended::provider(world, name, new).is_none());
                     new.allocatable.exceeds(&before, &wanted)
                         && !wanted.exceeds(&new.allocatable, &wanted)
                 })
+            }
+            Event::Object(change) if matches!(change.either(), Some(Object::DeviceClass(_))) => {
+                Hint::those(|pod| !pod.requests.scalars.is_empty())
             }
             _ => Hint::Nobody,
         }
@@ -73,7 +79,7 @@ impl Plugin for NodeResourcesFit {
     }
 
     #[inline]
-    fn filter(&mut self, _cycle: &Cycle<'_>, node: &NodeInfo) -> Result<(), Rejection> {
+    fn filter(&mut self, cycle: &Cycle<'_>, node: &NodeInfo) -> Result<(), Rejection> {
         let (wanted, has, used) = (&self.wanted, &node.allocatable, &node.requested);
         let short =
             std::array::from_fn(|at| wanted.basic[at] > (has.basic[at] - used.basic[at]).max(0));
@@ -85,7 +91,9 @@ impl Plugin for NodeResourcesFit {
         let mut is_too_small = (0..PODS).any(|at| wanted.basic[at] > has.basic[at]);
         let mut texts = Vec::new();
         for (name, &amount) in &wanted.scalars {
-            if amount > has.scalar(name) - used.scalar(name) {
+            if amount > has.scalar(name) - used.scalar(name)
+                && extended::provider(cycle.world, name, node).is_none()
+            {
                 texts.push(insufficient(name));
                 is_too_small |= amount > has.scalar(name);
             }

@@ -92,7 +92,7 @@ impl<'a> Disk<'a> {
             for attachment in world.indexed(&ATTACHMENTS_BY_VOLUME, volume.name()) {
                 sites.entry(&attachment.spec.node_name).or_default();
             }
-            for (node, pod) in is_attachable.then(|| users(world, volume)).unwrap_or_default() {
+            for (node, pod) in if is_attachable { users(world, volume) } else { Vec::new() } {
                 let site = sites.entry(node).or_default();
                 site.pods.push(pod);
                 site.volume = Some(volume);
