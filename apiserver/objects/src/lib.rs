@@ -9,6 +9,7 @@
 //!   structural   the schemas of custom resources      json_path   paths of their columns
 //!   names   what names of all sorts must look like      schedule   when cron jobs run
 //!   amounts, pod_refs, pod_resources   what pods ask for, and what they refer to
+//!   quota   what an object uses of a resource quota
 //! ```
 //!
 //! Nothing here knows HTTP, the store, time or who asks.
@@ -21,6 +22,7 @@ pub mod object;
 pub mod patch;
 pub mod pod_refs;
 pub mod pod_resources;
+pub mod quota;
 pub mod raw;
 pub mod schedule;
 pub mod schema;

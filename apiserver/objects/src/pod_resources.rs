@@ -5,6 +5,8 @@
 //!   sidecars (init containers that stay): with all that start after them
 //! ```
 
+use std::collections::BTreeMap;
+
 use crate::amounts::{self, Amounts, add, amounts, raise};
 use crate::object::{self, Object, objects};
 use crate::schema::quantity::Quantity;
@@ -40,7 +42,10 @@ pub enum Overhead {
 /// What the containers of a pod's spec need at once: all of them and the sidecars together, or one
 /// init container with the sidecars that started before it, if that is more.
 pub fn of_containers(spec: &Object, side: Side) -> Amounts {
-    let of = |container: &Object| amounts(container, &["resources", side.name()]);
+    at_once(spec, &|container| amounts(container, &["resources", side.name()]))
+}
+
+fn at_once(spec: &Object, of: &dyn Fn(&Object) -> Amounts) -> Amounts {
     let mut total = Amounts::new();
     for container in objects(spec, &["containers"]) {
         add(&mut total, &of(container));
@@ -65,9 +70,37 @@ pub fn of_containers(spec: &Object, side: Side) -> Amounts {
 
 /// What a pod needs: what it says for itself as a whole, else what its containers need.
 pub fn of_pod(pod: &Object, side: Side, overhead: Overhead) -> Amounts {
+    whole(pod, side, overhead, &|container| amounts(container, &["resources", side.name()]))
+}
+
+/// The same with overhead, where a container counts with the largest of its desired, allocated and
+/// actual size. A desired size that the kubelet has found infeasible does not count.
+pub fn of_resizing_pod(pod: &Object, side: Side) -> Amounts {
+    let is_infeasible = objects(pod, &["status", "conditions"]).any(|condition| {
+        ["type", "reason"].map(|it| object::text(condition, &[it]))
+            == ["PodResizePending", "Infeasible"]
+    });
+    let statuses: BTreeMap<&str, &Object> = objects(pod, &["status", "containerStatuses"])
+        .chain(objects(pod, &["status", "initContainerStatuses"]))
+        .filter(|status| status.contains_key("resources"))
+        .map(|status| (object::text(status, &["name"]), status))
+        .collect();
+    whole(pod, side, Overhead::Counted, &|container| {
+        let desired = amounts(container, &["resources", side.name()]);
+        let Some(status) = statuses.get(object::text(container, &["name"])) else { return desired };
+        let mut size = if is_infeasible { Amounts::new() } else { desired };
+        raise(&mut size, &amounts(status, &["resources", side.name()]));
+        if side == Side::Requests {
+            raise(&mut size, &amounts(status, &["allocatedResources"]));
+        }
+        size
+    })
+}
+
+fn whole(pod: &Object, side: Side, overhead: Overhead, of: &dyn Fn(&Object) -> Amounts) -> Amounts {
     let nothing = Object::new();
     let spec = object::map(pod, &["spec"]).unwrap_or(&nothing);
-    let mut total = of_containers(spec, side);
+    let mut total = at_once(spec, of);
     for (name, amount) in amounts(spec, &["resources", side.name()]) {
         if is_pod_level(&name) {
             total.insert(name, amount);

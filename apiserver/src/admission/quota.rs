@@ -12,15 +12,12 @@ use std::sync::Arc;
 
 use kstore_objects::amounts::{Amounts, add, amounts, growth, only, show, to_value};
 use kstore_objects::object::{self, Object};
+use kstore_objects::quota::{Counted, counted_resources, is_terminating};
 use kstore_objects::status::Resource;
 use serde_json::{Value, json};
 
 use super::{DryRun, Operation, Request};
 use crate::auth::lookup::{Answer, Lookup, core};
-
-mod usage;
-
-use usage::{Counted, is_terminating};
 
 /// What is stored nowhere, and events, which never counted.
 fn is_ignored(request: &Request<'_>) -> bool {
@@ -96,7 +93,7 @@ fn charge(
     let (sent, name) = (request.sent(), object::name(quota));
     let hard = amounts(quota, &["status", "hard"]);
     let concerned = counted.of_hard(&hard);
-    if concerned.is_empty() || !in_scopes(counted, quota, sent) {
+    if concerned.is_empty() || !counted.is_in_scopes(quota, sent) {
         return Ok(None);
     }
     if let Some(missing) = counted.missing(&concerned, sent) {
@@ -110,7 +107,7 @@ fn charge(
         return Err(request.forbidden(&why));
     }
     // What the stored object uses is charged already, if to this quota.
-    let old = request.old.filter(|old| in_scopes(counted, quota, old));
+    let old = request.old.filter(|old| counted.is_in_scopes(quota, old));
     let before = old.map(|old| counted.usage(old)).unwrap_or_default();
     let wanted = growth(usage, &before);
     let wanted = only(&wanted, |name| hard.contains_key(name) && !wanted[name].is_zero());
@@ -136,15 +133,6 @@ fn charge(
     Ok(Some(changed))
 }
 
-/// Whether an object is in all scopes of a quota.
-fn in_scopes(counted: &Counted<'_>, quota: &Object, it: &Object) -> bool {
-    let plain = object::list(quota, &["spec", "scopes"])
-        .iter()
-        .map(|scope| json!({"scopeName": scope, "operator": "Exists"}));
-    let selectors = object::list(quota, &["spec", "scopeSelector", "matchExpressions"]);
-    plain.chain(selectors.iter().cloned()).all(|selector| counted.is_in_scope(&selector, it))
-}
-
 /// How a quota's status must be, by what there is in its namespace; `None` if it is so.
 ///
 /// # Errors
@@ -154,7 +142,7 @@ pub async fn recalculated(quota: &Object, now: i64, lookup: &dyn Lookup) -> Answ
     let namespace = object::namespace(quota);
     let hard = amounts(quota, &["spec", "hard"]);
     let mut used = Amounts::new();
-    for (group, resource) in usage::counted_resources(&hard) {
+    for (group, resource) in counted_resources(&hard) {
         let resource = Resource { group: &group, name: &resource };
         let counted = Counted { resource, now };
         let concerned = counted.of_hard(&hard);
@@ -163,7 +151,7 @@ pub async fn recalculated(quota: &Object, now: i64, lookup: &dyn Lookup) -> Answ
             .map(|name| (name.clone(), kstore_objects::amounts::count(0)))
             .collect();
         let all: Vec<Arc<Object>> = lookup.list(resource, namespace).await?;
-        for it in all.iter().filter(|it| in_scopes(&counted, quota, it)) {
+        for it in all.iter().filter(|it| counted.is_in_scopes(quota, it)) {
             add(&mut sum, &only(&counted.usage(it), |name| concerned.contains_key(name)));
         }
         used.extend(sum);
@@ -179,9 +167,4 @@ pub async fn recalculated(quota: &Object, now: i64, lookup: &dyn Lookup) -> Answ
     let mut changed = quota.clone();
     changed.insert("status".to_owned(), Value::Object(status));
     Ok(Some(changed))
-}
-
-/// The name under which objects of a resource are counted.
-fn count_name(resource: Resource<'_>) -> String {
-    format!("count/{resource}")
 }

@@ -288,14 +288,15 @@ pub fn aggregated_rules<'a>(
 ) -> Option<Vec<Value>> {
     let selectors = object::at(role, &["aggregationRule", "clusterRoleSelectors"])?.as_array()?;
     let own = object::name(role);
-    let mut others: Vec<&Object> = all
-        .into_iter()
-        .filter(|other| object::name(other) != own)
-        .filter(|other| selectors.iter().any(|selector| selects(selector, other)))
-        .collect();
+    let mut others: Vec<&Object> =
+        all.into_iter().filter(|other| object::name(other) != own).collect();
     others.sort_by_key(|other| object::name(other));
     let mut rules: Vec<Value> = Vec::new();
-    for rule in others.into_iter().flat_map(|other| object::list(other, &["rules"])) {
+    // In upstream's order, by selector and then by name: a controller would rewrite any other.
+    let selected = selectors
+        .iter()
+        .flat_map(|selector| others.iter().copied().filter(move |other| selects(selector, other)));
+    for rule in selected.flat_map(|other| object::list(other, &["rules"])) {
         if !rules.contains(rule) {
             rules.push(rule.clone());
         }

@@ -11,9 +11,12 @@
 
 mod evaluation;
 mod json;
+pub mod type_check;
 mod types;
 
 use std::collections::BTreeMap;
+
+use kstore_objects::object::{self, Object, objects};
 
 pub use evaluation::{Evaluation, EvaluationError, Inputs};
 
@@ -115,6 +118,14 @@ pub struct Environment {
 }
 
 impl Environment {
+    /// Declares all variables of a policy.
+    pub fn declare_variables(&mut self, policy: &Object) {
+        for variable in objects(policy, &["spec", "variables"]) {
+            let text = |field| object::text(variable, &[field]);
+            self.declare_variable(text("name"), text("expression"));
+        }
+    }
+
     /// Declares `params`; without a shape it is dynamic.
     pub fn declare_params(&mut self, shape: Option<&Shape>) {
         self.params = Some(shape.map_or(Type::Dyn, Shape::to_type));

@@ -64,7 +64,7 @@ impl Policy {
         if param_kind.is_some() {
             environment.declare_params(None);
         }
-        declare_variables(policy, &mut environment);
+        environment.declare_variables(policy);
         let annotation = |it| {
             environment.compile(object::text(it, &["valueExpression"]), Purpose::AuditAnnotation)
         };
@@ -85,13 +85,6 @@ impl Policy {
             ignores_failure: object::text(spec, &["failurePolicy"]) == "Ignore",
             is_reinvoked: object::text(spec, &["reinvocationPolicy"]) == "IfNeeded",
         }
-    }
-}
-
-fn declare_variables(policy: &Object, environment: &mut Environment) {
-    for variable in objects(policy, &["spec", "variables"]) {
-        let text = |field| object::text(variable, &[field]);
-        environment.declare_variable(text("name"), text("expression"));
     }
 }
 

@@ -1,17 +1,17 @@
-//! What one object uses of which resources of a quota.
+//! What one object uses of which resources of a quota: for admission, and for the controller that recounts.
+
+mod claims;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kstore_objects::amounts::{Amounts, amounts, count, only, read};
-use kstore_objects::object::{self, Object};
-use kstore_objects::pod_resources::{
-    Overhead, Side, containers, has_pod_level, is_best_effort, of_pod,
-};
-use kstore_objects::schema::time;
-use kstore_objects::status::Resource;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::count_name;
+use crate::amounts::{Amounts, amounts, count, only};
+use crate::object::{self, Object};
+use crate::pod_resources::{Side, containers, has_pod_level, is_best_effort, of_resizing_pod};
+use crate::schema::time;
+use crate::status::Resource;
+pub use claims::DEVICES_OF_CLASS;
 
 /// What of a pod a quota can limit.
 const OF_PODS: [&str; 11] = [
@@ -35,14 +35,16 @@ const OF_SERVICES: [&str; 4] =
 /// Resources whose count goes by their plain name too.
 const PLAIN_COUNTS: [&str; 4] =
     ["configmaps", "resourcequotas", "replicationcontrollers", "secrets"];
-const CLASS: &str = ".storageclass.storage.k8s.io/";
+/// Precedes a device class in the name of its implicit extended resource.
+pub const DEVICE_CLASS_RESOURCE: &str = "deviceclass.resource.kubernetes.io/";
 
 /// How objects of a resource are counted.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Counted<'a> {
-    pub(super) resource: Resource<'a>,
+pub struct Counted<'a> {
+    /// What is counted.
+    pub resource: Resource<'a>,
     /// In seconds since 1970.
-    pub(super) now: i64,
+    pub now: i64,
 }
 
 impl Counted<'_> {
@@ -50,8 +52,12 @@ impl Counted<'_> {
         self.resource.group.is_empty() && self.resource.name == name
     }
 
+    fn is_resource_claims(&self) -> bool {
+        (self.resource.group, self.resource.name) == ("resource.k8s.io", "resourceclaims")
+    }
+
     /// Those of a quota's limits that concern the resource.
-    pub(super) fn of_hard(&self, hard: &Amounts) -> Amounts {
+    pub fn of_hard(&self, hard: &Amounts) -> Amounts {
         only(hard, |name| self.concerns(name))
     }
 
@@ -69,25 +75,30 @@ impl Counted<'_> {
             return matches!(
                 name,
                 "count/persistentvolumeclaims" | "persistentvolumeclaims" | "requests.storage"
-            ) || name.contains(CLASS);
+            ) || name.contains(claims::STORAGE_CLASS);
+        }
+        if self.is_resource_claims() && name.ends_with(DEVICES_OF_CLASS) {
+            return true;
         }
         let plain = self.resource.group.is_empty() && PLAIN_COUNTS.contains(&name);
         name == count_name(self.resource) || (plain && name == self.resource.name)
     }
 
     /// What the object uses.
-    pub(super) fn usage(&self, it: &Object) -> Amounts {
+    pub fn usage(&self, it: &Object) -> Amounts {
         let mut usage = Amounts::from([(count_name(self.resource), count(1))]);
         if self.is("pods") {
             if self.is_alive(it) {
-                let requests = of_pod(it, Side::Requests, Overhead::Counted);
-                let limits = of_pod(it, Side::Limits, Overhead::Counted);
+                let requests = of_resizing_pod(it, Side::Requests);
+                let limits = of_resizing_pod(it, Side::Limits);
                 usage.extend(compute(&requests, &limits));
             }
         } else if self.is("services") {
             usage.extend(of_service(it));
         } else if self.is("persistentvolumeclaims") {
-            usage.extend(of_claim(it));
+            usage.extend(claims::of_volume_claim(it));
+        } else if self.is_resource_claims() {
+            usage.extend(claims::of_resource_claim(it));
         } else if self.resource.group.is_empty() && PLAIN_COUNTS.contains(&self.resource.name) {
             usage.insert(self.resource.name.to_owned(), count(1));
         }
@@ -105,7 +116,7 @@ impl Counted<'_> {
     }
 
     /// What a pod's containers do not say although a quota limits it, for the text.
-    pub(super) fn missing(&self, concerned: &Amounts, pod: &Object) -> Option<String> {
+    pub fn missing(&self, concerned: &Amounts, pod: &Object) -> Option<String> {
         if !self.is("pods") || has_pod_level(pod) {
             return None;
         }
@@ -131,8 +142,20 @@ impl Counted<'_> {
         (!texts.is_empty()).then(|| texts.join("; "))
     }
 
-    /// Whether an object is in a scope. Only pods are in any.
-    pub(super) fn is_in_scope(&self, selector: &Value, it: &Object) -> bool {
+    /// Whether an object is in all scopes of a quota.
+    pub fn is_in_scopes(&self, quota: &Object, it: &Object) -> bool {
+        let plain = object::list(quota, &["spec", "scopes"])
+            .iter()
+            .map(|scope| json!({"scopeName": scope, "operator": "Exists"}));
+        let selectors = object::list(quota, &["spec", "scopeSelector", "matchExpressions"]);
+        plain.chain(selectors.iter().cloned()).all(|selector| self.is_in_scope(&selector, it))
+    }
+
+    /// Only pods and volume claims are in any scope.
+    fn is_in_scope(&self, selector: &Value, it: &Object) -> bool {
+        if self.is("persistentvolumeclaims") && selector["scopeName"] == "VolumeAttributesClass" {
+            return has_class(selector, &claims::attributes_classes(it));
+        }
         if !self.is("pods") {
             return false;
         }
@@ -141,7 +164,9 @@ impl Counted<'_> {
             "NotTerminating" => !is_terminating(it),
             "BestEffort" => is_best_effort(it),
             "NotBestEffort" => !is_best_effort(it),
-            "PriorityClass" => has_class(selector, it),
+            "PriorityClass" => {
+                has_class(selector, &[object::text(it, &["spec", "priorityClassName"])])
+            }
             "CrossNamespacePodAffinity" => crosses_namespaces(it),
             _ => false,
         }
@@ -149,18 +174,21 @@ impl Counted<'_> {
 }
 
 /// Resources of others than Kubernetes, which a quota names with `requests.` in front.
-fn is_extended_request(name: &str) -> bool {
+pub fn is_extended_request(name: &str) -> bool {
     name.strip_prefix("requests.").is_some_and(is_extended)
 }
 
 fn is_extended(name: &str) -> bool {
-    name.contains('/') && !name.contains("kubernetes.io/") && !name.starts_with("requests.")
+    name.starts_with(DEVICE_CLASS_RESOURCE)
+        || (name.contains('/')
+            && !name.contains("kubernetes.io/")
+            && !name.starts_with("requests."))
 }
 
 /// What requests and limits come to by the names that quotas use.
 fn compute(requests: &Amounts, limits: &Amounts) -> Amounts {
     let mut usage = Amounts::from([("pods".to_owned(), count(1))]);
-    let mut put = |name: String, amount: &kstore_objects::schema::quantity::Quantity| {
+    let mut put = |name: String, amount: &crate::schema::quantity::Quantity| {
         usage.insert(name, amount.clone());
     };
     for (name, amount) in requests {
@@ -204,42 +232,27 @@ fn of_service(service: &Object) -> Amounts {
     ])
 }
 
-fn of_claim(claim: &Object) -> Amounts {
-    let asked = object::at(claim, &["spec", "resources", "requests", "storage"]).and_then(read);
-    let class = match object::text(claim, &["spec", "storageClassName"]) {
-        "" => object::text(
-            claim,
-            &["metadata", "annotations", "volume.beta.kubernetes.io/storage-class"],
-        ),
-        class => class,
-    };
-    let mut usage = Amounts::from([("persistentvolumeclaims".to_owned(), count(1))]);
-    if !class.is_empty() {
-        usage.insert(format!("{class}{CLASS}persistentvolumeclaims"), count(1));
-    }
-    if let Some(asked) = asked {
-        if !class.is_empty() {
-            usage.insert(format!("{class}{CLASS}requests.storage"), asked.clone());
-        }
-        usage.insert("requests.storage".to_owned(), asked);
-    }
-    usage
+/// The name under which objects of a resource are counted.
+fn count_name(resource: Resource<'_>) -> String {
+    format!("count/{resource}")
 }
 
 /// Whether a pod ends by itself after a while.
-pub(super) fn is_terminating(pod: &Object) -> bool {
+pub fn is_terminating(pod: &Object) -> bool {
     object::number(pod, &["spec", "activeDeadlineSeconds"]).is_some_and(|seconds| seconds >= 0)
 }
 
-fn has_class(selector: &Value, pod: &Object) -> bool {
-    let class = object::text(pod, &["spec", "priorityClassName"]);
+/// Whether a selector takes one of an object's classes; an empty name is none.
+fn has_class(selector: &Value, classes: &[&str]) -> bool {
+    let mut classes = classes.iter().filter(|class| !class.is_empty()).peekable();
+    let has_none = classes.peek().is_none();
     let values = selector["values"].as_array();
-    let listed = values.into_iter().flatten().any(|value| *value == class);
+    let is_listed = |class: &&str| values.into_iter().flatten().any(|value| value == class);
     match selector["operator"].as_str().unwrap_or_default() {
-        "In" => !class.is_empty() && listed,
-        "NotIn" => class.is_empty() || !listed,
-        "Exists" => !class.is_empty(),
-        "DoesNotExist" => class.is_empty(),
+        "In" => classes.any(is_listed),
+        "NotIn" => has_none || !classes.all(is_listed),
+        "Exists" => !has_none,
+        "DoesNotExist" => has_none,
         _ => false,
     }
 }
@@ -259,7 +272,7 @@ fn crosses_namespaces(pod: &Object) -> bool {
 }
 
 /// The resources whose objects a quota's limits count, as group and name.
-pub(super) fn counted_resources(hard: &Amounts) -> BTreeSet<(String, String)> {
+pub fn counted_resources(hard: &Amounts) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     let core = |name: &str| (String::new(), name.to_owned());
     for name in hard.keys() {
