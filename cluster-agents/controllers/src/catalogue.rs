@@ -9,6 +9,7 @@ const AREAS: &[&[Entry]] = &[
     crate::policy::CONTROLLERS,
     crate::network::CONTROLLERS,
     crate::cleanup::CONTROLLERS,
+    crate::gated::CONTROLLERS,
     crate::nodes::CONTROLLERS,
     crate::storage::CONTROLLERS,
     crate::devices::CONTROLLERS,

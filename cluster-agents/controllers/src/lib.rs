@@ -1,10 +1,12 @@
 //! The controllers of upstream's controller manager, by area. `catalogue` lists them under upstream's names.
 
 mod catalogue;
+mod conditions;
 mod options;
 
 mod cleanup;
 mod devices;
+mod gated;
 mod identity;
 mod network;
 mod nodes;

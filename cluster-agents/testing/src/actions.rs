@@ -11,7 +11,6 @@ use kstore_agent_machinery::action::{
     Target, Task,
 };
 use kstore_agent_machinery::rest::{Failure, FailureKind};
-use kstore_agent_machinery::world::Delta;
 use kstore_agent_machinery::world::kinds::{Key, Kind};
 use kstore_kubernetes_client::{Answer, Client, Error, Transport};
 use serde_json::{Value, json};
@@ -76,11 +75,6 @@ impl Server {
             Action::Refresh(_) => {}
             Action::Bind { pod, node, .. } => {
                 self.patch("Pod", &pod.to_string(), &json!({"spec": {"nodeName": node}}))
-            }
-            Action::Confirm { target, uid } => {
-                if self.object(&target).is_none_or(|found| found.uid() != uid) {
-                    self.apply(Delta::OwnerAbsent { uid });
-                }
             }
             Action::Run(task) => replies.push(self.run(&task)?),
             Action::Event(note) => self.record(&note),

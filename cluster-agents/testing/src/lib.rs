@@ -54,6 +54,7 @@ impl Server {
         for kind in Kind::ALL {
             world.apply(Delta::Served { resource: kind.resource() });
         }
+        world.apply(Delta::Listing { resources: Vec::new() });
         Self {
             world,
             now: begin(),

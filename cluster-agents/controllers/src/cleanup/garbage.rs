@@ -8,74 +8,103 @@
 //!                              finalizer orphan ──► free the dependents, then remove it
 //! ```
 //!
-//! Keys are uids, from `World::graph`. An owner that no watch has told of is looked up at the
-//! server before anything is done because of its absence.
+//! Keys are uids, from `World::graph`. An owner that is not in the graph is looked up at the server
+//! before anything is done because of its absence, for each dependent: two references with one uid
+//! need not name the same object.
 //!
 //! Invariant: nothing is deleted as long as one of its owners exists and is not waiting for it.
 
-use jiff::Timestamp;
-use kstore_agent_machinery::Controller;
-use kstore_agent_machinery::Keys;
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
 use kstore_agent_machinery::action::{
-    Action, Decision, Deletion, Next, Part, PatchKind, Propagation, Step, Target,
+    Action, Decision, Deletion, Mood, Next, Note, Part, PatchKind, Propagation, Step, Target, Task,
 };
+use kstore_agent_machinery::rest::{self, Failure};
 use kstore_agent_machinery::world::kinds::{Key, Scope};
 use kstore_agent_machinery::world::owners::Item;
 use kstore_agent_machinery::world::{Change, World};
+use kstore_agent_machinery::{Controller, Keys, Logic};
+use kstore_kubernetes_client::Client;
+use kstore_kubernetes_types::core::ObjectReference;
 use kstore_kubernetes_types::meta::OwnerReference;
 use serde_json::json;
 
 const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";
 
+/// For how long after the start owners wait for resources that cannot be listed.
+const LISTING_PATIENCE: SignedDuration = SignedDuration::from_secs(30);
+
 pub(crate) fn controller() -> Controller {
-    Controller::new("garbage-collector", keys, decide).watching_metadata().writers(20)
+    Controller::with_state("garbage-collector", Collector::default())
+        .watching_metadata()
+        .writers(20)
 }
 
-fn keys(_: &World, change: &Change, out: &mut Keys) {
-    if let Change::Ownership { uid } = change {
-        out.insert(Key::new("", uid));
-    }
+#[derive(Default)]
+struct Collector {
+    started: Timestamp,
 }
 
-fn decide(world: &World, key: &Key, _: Timestamp) -> Decision {
-    let uid = key.name.as_str();
-    let Some(item) = world.graph.item(uid) else { return Decision::nothing() };
-    if item.orphans_dependents() {
-        return release(world, uid, item);
+impl Logic for Collector {
+    fn started(&mut self, _: &World, now: Timestamp, _: &mut Keys) {
+        self.started = now;
     }
-    if item.awaits_dependents() {
-        return let_go(world, uid, item);
+
+    fn keys(&mut self, _: &World, change: &Change, out: &mut Keys) {
+        if let Change::Ownership { uid } = change {
+            out.insert(Key::new("", uid));
+        }
     }
-    if item.deleting || item.owners.is_empty() {
-        return Decision::nothing();
+
+    fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
+        let uid = key.name.as_str();
+        let Some(item) = world.graph.item(uid) else { return Decision::nothing() };
+        // An owner would go without the dependents that have not been listed yet being orphaned.
+        if !world.graph.is_complete() && now.duration_since(self.started) < LISTING_PATIENCE {
+            return Decision::nothing().then(Next::Failed);
+        }
+        if item.orphans_dependents() {
+            return release(world, uid, item);
+        }
+        if item.awaits_dependents() {
+            return let_go(world, uid, item);
+        }
+        if item.deleting || item.owners.is_empty() {
+            return Decision::nothing();
+        }
+        judge(world, uid, item)
     }
-    judge(world, uid, item)
 }
 
 /// What an owner means for its dependent.
+#[derive(PartialEq)]
 enum Standing {
     Solid,
     /// Being deleted, when its dependents have gone.
     Waiting,
-    Gone,
-    /// Nobody here has seen it.
-    Unknown,
+    /// Not in the graph; it would be at this path.
+    Absent(String),
+    /// Of a kind that is not served, or not yet.
+    Unserved,
+    /// Namespaced, and named by a cluster-scoped object, which is therefore never collected.
+    Unresolvable,
 }
 
 fn standing(world: &World, item: &Item, owner: &OwnerReference) -> Standing {
-    match world.graph.item(&owner.uid) {
-        // A reference into another namespace is one to nothing.
-        Some(known) if !is_reachable(item, known) => Standing::Gone,
+    let Some(resource) = world.graph.resource_of(owner) else { return Standing::Unserved };
+    let key = match (resource.scope, item.resource.scope) {
+        (Scope::Cluster, _) => Key::new("", &owner.name),
+        (Scope::Namespaced, Scope::Namespaced) => Key::new(&item.key.namespace, &owner.name),
+        (Scope::Namespaced, Scope::Cluster) => return Standing::Unresolvable,
+    };
+    match world.graph.item(&owner.uid).filter(|it| it.key == key && it.resource.kind == owner.kind)
+    {
         Some(known) if known.awaits_dependents() => Standing::Waiting,
         Some(_) => Standing::Solid,
-        None if world.graph.is_absent(&owner.uid) => Standing::Gone,
-        None => Standing::Unknown,
+        None => Standing::Absent(resource.path_of(&key)),
     }
-}
-
-fn is_reachable(item: &Item, owner: &Item) -> bool {
-    owner.resource.scope == Scope::Cluster || owner.key.namespace == item.key.namespace
 }
 
 fn target(item: &Item) -> Target {
@@ -83,40 +112,71 @@ fn target(item: &Item) -> Target {
 }
 
 fn judge(world: &World, uid: &str, item: &Item) -> Decision {
-    let mut useless = Vec::new();
-    let mut solid = false;
-    let mut waiting = false;
-    let mut questions = Vec::new();
-    for owner in &item.owners {
-        match standing(world, item, owner) {
-            Standing::Solid => solid = true,
-            Standing::Waiting => {
-                waiting = true;
-                useless.push(owner.uid.as_str());
-            }
-            Standing::Gone => useless.push(owner.uid.as_str()),
-            Standing::Unknown => questions.extend(question(world, item, owner)),
+    let owners = || item.owners.iter();
+    let standings: Vec<_> = owners().map(|owner| standing(world, item, owner)).collect();
+    if standings.contains(&Standing::Unserved) {
+        return Decision::nothing().then(Next::Failed);
+    }
+    let mut actions: Vec<_> =
+        owners().filter_map(|it| wrong_namespace(world, uid, item, it)).collect();
+    if standings.contains(&Standing::Unresolvable) {
+        return Decision::all(actions);
+    }
+    let mut lost = Vec::new();
+    for (owner, standing) in owners().zip(&standings).filter(|(_, it)| **it != Standing::Solid) {
+        if let Standing::Absent(path) = standing {
+            let input = (path.clone(), owner.uid.clone());
+            actions.push(Action::Run(Task::new("require absent", input, require_absent)));
         }
+        lost.push(owner.uid.as_str());
     }
-    if !questions.is_empty() {
-        let steps = questions.into_iter().map(Step::One).collect();
-        // The answer comes as news of the graph; if it is that the owner exists, a watch will
-        // bring it, or it is of a kind that cannot be watched and will be asked about again.
-        return Decision { steps, next: Next::After(std::time::Duration::from_secs(30)) };
+    if lost.len() == standings.len() {
+        actions.extend(collect(world, uid, item, &standings));
+    } else if !lost.is_empty() {
+        actions.push(without_owners(uid, item, &lost));
     }
-    if solid {
-        if useless.is_empty() {
-            return Decision::nothing();
-        }
-        return Decision::one(without_owners(uid, item, &useless));
+    Decision::all(actions)
+}
+
+async fn require_absent(client: Client, (path, uid): (String, String)) -> Result<(), Failure> {
+    match rest::metadata(&client, &path).await? {
+        Some(meta) if meta.uid == Some(uid) => Err(Failure::conflict(format!("{path} exists"))),
+        _ => Ok(()),
     }
-    if useless.len() < item.owners.len() {
-        // The kind of an owner is not served (yet): nothing can be said about it.
-        return Decision {
-            steps: Vec::new(),
-            next: Next::After(std::time::Duration::from_secs(30)),
-        };
+}
+
+/// The warning about a reference to an object of another namespace.
+fn wrong_namespace(
+    world: &World,
+    uid: &str,
+    item: &Item,
+    owner: &OwnerReference,
+) -> Option<Action> {
+    let namespace = &item.key.namespace;
+    let known = world.graph.item(&owner.uid)?;
+    if known.resource.scope == Scope::Cluster || known.key.namespace == *namespace {
+        return None;
     }
+    let about = ObjectReference {
+        api_version: Some(item.resource.api_version()),
+        kind: Some(item.resource.kind.to_string()),
+        namespace: Some(namespace.clone()).filter(|namespace| !namespace.is_empty()),
+        name: Some(item.key.name.clone()),
+        uid: Some(uid.to_owned()),
+        ..ObjectReference::default()
+    };
+    let OwnerReference { api_version, kind, name, uid, .. } = owner;
+    let message = format!(
+        "ownerRef [{api_version}/{kind}, namespace: {namespace}, name: {name}, uid: {uid}] \
+         does not exist in namespace {namespace:?}"
+    );
+    let source = "garbage-collector-controller";
+    Some(Note::new(about, Mood::Warning, source, "OwnerRefInvalidNamespace", message).into())
+}
+
+/// Deletes an object that has no solid owner.
+fn collect(world: &World, uid: &str, item: &Item, owners: &[Standing]) -> Vec<Action> {
+    let waiting = owners.contains(&Standing::Waiting);
     let dependents = world.graph.dependents(uid).next().is_some();
     let propagation = if waiting && dependents || item.has_finalizer(FOREGROUND) {
         Propagation::Foreground
@@ -130,21 +190,10 @@ fn judge(world: &World, uid: &str, item: &Item) -> Decision {
         let unblock = unblocked(uid, item);
         let at_any_version = Deletion { version: None, ..deletion(uid, item, propagation) };
         let delete = Action::Delete { target: target(item), deletion: at_any_version };
-        return Decision::all(vec![unblock, delete]);
+        return vec![unblock, delete];
     }
     let deletion = deletion(uid, item, propagation);
-    Decision::one(Action::Delete { target: target(item), deletion })
-}
-
-/// Asks the server whether an owner exists; `None` if its kind is not served.
-fn question(world: &World, item: &Item, owner: &OwnerReference) -> Option<Action> {
-    let resource = world.graph.resource_of(owner)?.clone();
-    let namespace = match resource.scope {
-        Scope::Cluster => "",
-        Scope::Namespaced => item.key.namespace.as_str(),
-    };
-    let target = Target { key: Key::new(namespace, &owner.name), resource };
-    Some(Action::Confirm { target, uid: owner.uid.clone() })
+    vec![Action::Delete { target: target(item), deletion }]
 }
 
 fn deletion(uid: &str, item: &Item, propagation: Propagation) -> Deletion {
@@ -218,9 +267,9 @@ fn release(world: &World, uid: &str, item: &Item) -> Decision {
         steps.push(Step::One(without_finalizer(uid, item, ORPHAN)));
         return Decision { steps, next: Next::Idle };
     }
-    steps.push(Step::Batch(freed));
+    steps.push(Step::Each(freed));
     // The finalizer goes in a later decision, when the graph says that nobody is left.
-    Decision { steps, next: Next::After(std::time::Duration::from_secs(1)) }
+    Decision { steps, next: Next::After(Duration::from_secs(1)) }
 }
 
 #[cfg(test)]

@@ -85,10 +85,9 @@ impl Logic for Namespaces {
         if remains.is_empty() {
             return Decision::one(finalize(namespace));
         }
-        let pods_went = remains.objects.contains_key("pods.")
-            && world.tables.pods.within(&key.name).next().is_none();
+        let pods_went = remains.awaits_pods && world.tables.pods.within(&key.name).next().is_none();
         let age = Duration::try_from(now.duration_since(*at)).unwrap_or(Duration::ZERO);
-        let wait = if pods_went { Duration::ZERO } else { patience(namespace, now) };
+        let wait = if pods_went { WAIT_LEAST } else { patience(namespace, now) };
         if age >= wait {
             // Whatever happens, it is looked at again: what holds it may not be anything we watch.
             return Decision { steps: vec![Step::One(empty)], next: Next::After(WAIT_LEAST) };
@@ -190,12 +189,13 @@ fn trouble(name: &str, remains: &Remains) -> Option<(&'static str, String)> {
     }
 }
 
-/// Writes the conditions if they say something else by now. A namespace that was empty at the
-/// first look goes without any.
+/// Writes the conditions if they say something else by now. A namespace that is about to go needs none.
 fn conditions_write(namespace: &Namespace, remains: &Remains, now: Timestamp) -> Option<Action> {
     let status = namespace.status.clone().unwrap_or_default();
     let known = status.conditions.clone().unwrap_or_default();
-    if remains.is_empty() && known.is_empty() {
+    let finalizers = namespace.spec.iter().flat_map(|spec| &spec.finalizers);
+    let goes_now = finalizers.chain(&namespace.metadata.finalizers).flatten().count() == 1;
+    if remains.is_empty() && goes_now {
         return None;
     }
     let mut after: Vec<NamespaceCondition> = known.clone();

@@ -51,12 +51,13 @@ fn decide(pem: &str, world: &World, key: &Key) -> Decision {
         }));
     };
     let annotations = known.metadata.annotations.clone().unwrap_or_default();
-    if known.data.as_ref() == Some(&data) && annotations.contains_key(DESCRIPTION) {
+    if known.data.as_ref() == Some(&data)
+        && annotations.get(DESCRIPTION).is_some_and(|text| !text.is_empty())
+    {
         return Decision::nothing();
     }
     let mut changed = (**known).clone();
     changed.data = Some(data);
-    changed.binary_data = None;
     changed.metadata.annotations = Some(described(annotations));
     Decision::one(Action::replace(&changed))
 }

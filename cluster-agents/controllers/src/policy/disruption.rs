@@ -3,214 +3,265 @@
 //! The server takes each eviction off the budget's status and notes the pod there. Such a pod counts as gone,
 //! although it may still run; if it is not being deleted after two minutes, it counts again.
 
+mod scale;
 pub(crate) mod stale;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use kstore_agent_machinery::Controller;
-use kstore_agent_machinery::action::{Action, Decision, Next};
-use kstore_agent_machinery::objects::labels::{self, Labels};
-use kstore_agent_machinery::objects::pods;
+use kstore_agent_machinery::action::{Action, Decision, Next, Outcome, Task};
+use kstore_agent_machinery::objects::lookup::{PODS_BY_LABEL, selector_entries};
 use kstore_agent_machinery::objects::share::{Round, scaled};
+use kstore_agent_machinery::objects::{labels, pods};
+use kstore_agent_machinery::world::index::Index;
 use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
 use kstore_agent_machinery::world::{Change, World};
+use kstore_agent_machinery::{Controller, Keys, Logic};
 use kstore_kubernetes_types::core::Pod;
-use kstore_kubernetes_types::meta::{Condition, IntOrString, OwnerReference, Time};
-use kstore_kubernetes_types::policy::{PodDisruptionBudget, PodDisruptionBudgetStatus};
+use kstore_kubernetes_types::meta::{IntOrString, LabelSelector, ObjectMeta, Time};
+use kstore_kubernetes_types::policy::{
+    PodDisruptionBudget as Budget, PodDisruptionBudgetStatus as Status,
+};
 
-const NAME: &str = "disruption-controller";
+use crate::conditions;
+use scale::{Fetched, Unknown};
+
+const SOURCE: &str = "controllermanager";
 
 /// How long a pod that was evicted may take until it is being deleted.
 const DELETION_LIMIT: SignedDuration = SignedDuration::from_mins(2);
 
+/// How often scales are read again that no watch tells of.
+const REFETCH: SignedDuration = SignedDuration::from_secs(30);
+
+static BY_SELECTOR: Index<Budget> = Index {
+    name: "budgets by selector",
+    kind: Kind::PodDisruptionBudget,
+    entries: |budget| {
+        selector_entries(
+            budget.namespace(),
+            selector(budget).and_then(|it| it.match_labels.as_ref()),
+        )
+    },
+};
+
 pub(crate) fn controller() -> Controller {
-    Controller::new(NAME, keys, decide).watching(&[
-        Kind::Pod,
-        Kind::PodDisruptionBudget,
-        Kind::Deployment,
-        Kind::ReplicaSet,
-    ])
+    Controller::with_state("disruption-controller", Budgets::default())
+        .watching(&[
+            Kind::Deployment,
+            Kind::ReplicaSet,
+            Kind::StatefulSet,
+            Kind::ReplicationController,
+        ])
+        .indexing(&BY_SELECTOR)
+        .indexing(&PODS_BY_LABEL)
 }
 
-fn keys(world: &World, change: &Change, out: &mut BTreeSet<Key>) {
-    for side in change.sides() {
-        match side {
-            Object::PodDisruptionBudget(budget) => {
-                out.insert(budget.key());
+#[derive(Default)]
+struct Budgets {
+    /// Scales that were just read, for the next decision about their budget.
+    fetched: BTreeMap<Key, Fetched>,
+}
+
+impl Logic for Budgets {
+    fn keys(&mut self, world: &World, change: &Change, out: &mut Keys) {
+        for side in change.sides() {
+            match side {
+                Object::PodDisruptionBudget(budget) => out.extend([budget.key()]),
+                Object::Pod(pod) => out.extend(selecting(world, &pod.metadata)),
+                _ => {}
             }
-            Object::Pod(pod) => {
-                let budgets = world.tables.disruption_budgets.within(pod.namespace());
-                let counting = budgets.filter(|budget| counts(budget, pod));
-                out.extend(counting.map(|budget| budget.key()));
-            }
-            _ => {}
+        }
+        if let Some(pod) = rescaled(change) {
+            out.extend(selecting(world, &pod));
         }
     }
-}
 
-fn counts(budget: &PodDisruptionBudget, pod: &Pod) -> bool {
-    let selector = budget.spec.as_ref().and_then(|spec| spec.selector.as_ref());
-    let given: Option<&Labels> = pod.metadata.labels.as_ref();
-    selector.is_some_and(|selector| labels::select(selector, given))
-}
-
-fn decide(world: &World, key: &Key, now: Timestamp) -> Decision {
-    let Some(budget) = world.tables.disruption_budgets.find(key) else {
-        return Decision::nothing();
-    };
-    let pods = world.tables.pods.within(&key.namespace).filter(|pod| counts(budget, pod));
-    let pods: Vec<&Arc<Pod>> = pods.collect();
-    let before = budget.status.clone().unwrap_or_default();
-    let (disrupted, next) = still_leaving(&before, &pods, now);
-    let (status, failure) = match expected(world, budget, &pods) {
-        Ok((expected, desired)) => {
-            let healthy = pods.iter().filter(|pod| is_healthy(pod, &disrupted)).count();
-            let healthy = i32::try_from(healthy).unwrap_or(i32::MAX);
-            // Without pods nothing is allowed, so that the first ones are safe until they are counted.
-            let allowed = if expected > 0 { (healthy - desired).max(0) } else { 0 };
-            let status = PodDisruptionBudgetStatus {
-                observed_generation: budget.metadata.generation,
-                disrupted_pods: Some(disrupted).filter(|pods| !pods.is_empty()),
-                disruptions_allowed: allowed,
-                current_healthy: healthy,
-                desired_healthy: desired,
-                expected_pods: expected,
-                conditions: before.conditions.clone(),
-                rest: before.rest.clone(),
-            };
-            (status, None)
-        }
-        // Nobody knows how many must stay, so none may go.
-        Err(why) => {
-            (PodDisruptionBudgetStatus { disruptions_allowed: 0, ..before.clone() }, Some(why))
-        }
-    };
-    let status = with_condition(status, failure.as_deref(), now);
-    if status == before {
-        return Decision { steps: Vec::new(), next };
-    }
-    let mut changed: PodDisruptionBudget = (**budget).clone();
-    changed.status = Some(status);
-    let mut actions = vec![Action::replace_status(&changed)];
-    if pods.is_empty() {
-        let text = "No matching pods found".to_owned();
-        actions.insert(0, Action::event(&**budget, NAME, "NoPods", text));
-    }
-    let mut decision = Decision::all(actions);
-    decision.next = next;
-    decision
-}
-
-/// The pods that were evicted and are not being deleted yet, and when to look at them again.
-fn still_leaving(
-    status: &PodDisruptionBudgetStatus,
-    pods: &[&Arc<Pod>],
-    now: Timestamp,
-) -> (BTreeMap<String, Time>, Next) {
-    let mut leaving = BTreeMap::new();
-    let mut next = Next::Idle;
-    for (name, since) in status.disrupted_pods.iter().flatten() {
-        let left = DELETION_LIMIT - now.duration_since(since.0);
-        let is_there = pods.iter().any(|pod| pod.name() == name && !pod.is_deleting());
-        let Some(left) = Duration::try_from(left).ok().filter(|_| is_there) else { continue };
-        leaving.insert(name.clone(), since.clone());
-        next = match next {
-            Next::After(sooner) if sooner < left => next,
-            _ => Next::After(left),
+    fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
+        let fetched = self.fetched.remove(key).unwrap_or_default();
+        let Some(budget) = world.tables.disruption_budgets.find(key) else {
+            return Decision::nothing();
         };
-    }
-    (leaving, next)
-}
-
-fn is_healthy(pod: &Pod, disrupted: &BTreeMap<String, Time>) -> bool {
-    !pod.is_deleting() && !disrupted.contains_key(pod.name()) && pods::is_ready(pod)
-}
-
-/// How many pods there should be, and how many must stay.
-fn expected(
-    world: &World,
-    budget: &PodDisruptionBudget,
-    pods: &[&Arc<Pod>],
-) -> Result<(i32, i32), String> {
-    let Some(spec) = &budget.spec else { return Ok((0, 0)) };
-    if spec.max_unavailable.is_some() {
-        let expected = expected_scale(world, pods)?;
-        let missing = scaled(spec.max_unavailable.as_ref(), expected, Round::Up);
-        return Ok((expected, expected.saturating_sub(missing).max(0)));
-    }
-    match &spec.min_available {
-        None => Ok((0, 0)),
-        Some(IntOrString::Int(number)) => {
-            Ok((i32::try_from(pods.len()).unwrap_or(i32::MAX), *number))
-        }
-        share => {
-            let expected = expected_scale(world, pods)?;
-            Ok((expected, scaled(share.as_ref(), expected, Round::Up)))
-        }
-    }
-}
-
-/// How many pods the controllers of these want together. Pods without a controller do not count.
-fn expected_scale(world: &World, pods: &[&Arc<Pod>]) -> Result<i32, String> {
-    let mut scales = BTreeMap::new();
-    for pod in pods {
-        let Some(owner) = pod.controller() else { continue };
-        let unknown = || format!("found no controllers for pod {:?}", pod.name());
-        let (uid, scale) = scale_of(world, owner, pod.namespace()).ok_or_else(unknown)?;
-        scales.insert(uid, scale);
-    }
-    Ok(scales.values().fold(0, |sum: i32, scale| sum.saturating_add(*scale)))
-}
-
-/// The controller that is scaled, which for pods of a deployment is not the replica set.
-fn scale_of(world: &World, owner: &OwnerReference, namespace: &str) -> Option<(String, i32)> {
-    let set = world.tables.replica_sets.named(namespace, &owner.name);
-    let set = set.filter(|set| owner.kind == "ReplicaSet" && set.uid() == owner.uid)?;
-    let above = set.controller().filter(|above| above.kind == "Deployment");
-    if let Some(above) = above {
-        let deployment = world.tables.deployments.named(namespace, &above.name);
-        let deployment = deployment.filter(|deployment| deployment.uid() == above.uid)?;
-        let replicas = deployment.spec.as_ref().and_then(|spec| spec.replicas);
-        return Some((above.uid.clone(), replicas.unwrap_or(1)));
-    }
-    let replicas = set.spec.as_ref().and_then(|spec| spec.replicas);
-    Some((owner.uid.clone(), replicas.unwrap_or(1)))
-}
-
-/// Says in words whether pods may go, and if not, why.
-fn with_condition(
-    mut status: PodDisruptionBudgetStatus,
-    failure: Option<&str>,
-    now: Timestamp,
-) -> PodDisruptionBudgetStatus {
-    let (value, reason) = match failure {
-        Some(_) => ("False", "SyncFailed"),
-        None if status.disruptions_allowed > 0 => ("True", "SufficientPods"),
-        None => ("False", "InsufficientPods"),
-    };
-    let mut said = Condition {
-        type_: "DisruptionAllowed".to_owned(),
-        status: value.to_owned(),
-        observed_generation: status.observed_generation,
-        last_transition_time: Some(Time(now)),
-        reason: reason.to_owned(),
-        message: failure.unwrap_or_default().to_owned(),
-        ..Condition::default()
-    };
-    let conditions = status.conditions.get_or_insert_default();
-    match conditions.iter_mut().find(|known| known.type_ == said.type_) {
-        None => conditions.push(said),
-        Some(known) => {
-            if known.status == said.status {
-                said.last_transition_time.clone_from(&known.last_transition_time);
+        let census = Census::of(world, budget, now);
+        let expected = if needs_scale(budget) {
+            scale::total(world, &census.pods, &fetched)
+        } else {
+            Ok(number(census.pods.len()))
+        };
+        let (status, mut actions) = match expected {
+            Ok(expected) => (census.status(expected), census.events()),
+            Err(Unknown::Failed(why)) => census.failure(&why),
+            Err(Unknown::Unfetched(owners)) => {
+                let input = (key.namespace.clone(), owners);
+                return Decision::one(Action::Run(Task::new("read scales", input, scale::fetch)));
             }
-            *known = said;
+        };
+        let deadlines = status.disrupted_pods.iter().flatten().map(|(_, since)| deadline(since));
+        let again =
+            deadlines.filter(|it| *it > now).chain((!fetched.is_empty()).then(|| now + REFETCH));
+        let next = again.min().map_or(Next::Idle, |time| Next::at(time, now));
+        if budget.status.as_ref() == Some(&status) {
+            return Decision::nothing().then(next);
+        }
+        actions
+            .push(Action::replace_status(&Budget { status: Some(status), ..(**budget).clone() }));
+        Decision::all(actions).then(next)
+    }
+
+    fn finished(&mut self, _: &World, key: &Key, mut outcome: Outcome, out: &mut Keys) {
+        if let Some(fetched) = outcome.take() {
+            self.fetched.insert(key.clone(), fetched);
+            out.insert(key.clone());
         }
     }
-    status
+}
+
+fn selector(budget: &Budget) -> Option<&LabelSelector> {
+    budget.spec.as_ref()?.selector.as_ref()
+}
+
+fn selects(budget: &Budget, pod: &ObjectMeta) -> bool {
+    selector(budget).is_some_and(|selector| labels::select(selector, pod.labels.as_ref()))
+}
+
+fn selecting<'a>(world: &'a World, pod: &'a ObjectMeta) -> impl Iterator<Item = Key> {
+    world.may_select(&BY_SELECTOR, pod).filter(|it| selects(it, pod)).map(|budget| budget.key())
+}
+
+/// The metadata of the pods of a workload whose replicas have changed.
+fn rescaled(change: &Change) -> Option<ObjectMeta> {
+    let Change::Object { old, new: Some(new) } = change else { return None };
+    let (replicas, template) = scale::of_workload(new)?;
+    if old.as_ref().and_then(scale::of_workload).is_some_and(|(before, _)| before == replicas) {
+        return None;
+    }
+    Some(ObjectMeta { namespace: new.meta().namespace.clone(), ..template?.metadata.clone()? })
+}
+
+/// Whether the budget is relative to what the pods' controllers want.
+fn needs_scale(budget: &Budget) -> bool {
+    budget.spec.as_ref().is_some_and(|spec| {
+        spec.max_unavailable.is_some() || matches!(spec.min_available, Some(IntOrString::String(_)))
+    })
+}
+
+fn deadline(evicted: &Time) -> Timestamp {
+    evicted.0.checked_add(DELETION_LIMIT).unwrap_or(evicted.0)
+}
+
+fn number(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX)
+}
+
+/// A budget with its pods.
+struct Census<'a> {
+    budget: &'a Budget,
+    before: Status,
+    pods: Vec<&'a Pod>,
+    now: Timestamp,
+}
+
+impl<'a> Census<'a> {
+    fn of(world: &'a World, budget: &'a Budget, now: Timestamp) -> Self {
+        let labels = selector(budget).and_then(|selector| selector.match_labels.as_ref());
+        let pods = world.pods_labelled(budget.namespace(), labels).map(|pod| &**pod);
+        let pods = pods.filter(|pod| selects(budget, &pod.metadata)).collect();
+        Self { budget, before: budget.status.clone().unwrap_or_default(), pods, now }
+    }
+
+    fn staying(&self) -> impl Iterator<Item = &'a Pod> {
+        self.pods.iter().copied().filter(|pod| !pod.is_deleting())
+    }
+
+    /// The pods that were evicted and are not being deleted yet.
+    fn evicted(&self) -> impl Iterator<Item = (&'a Pod, &Time)> {
+        self.staying()
+            .filter_map(|pod| Some((pod, self.before.disrupted_pods.as_ref()?.get(pod.name())?)))
+    }
+
+    fn status(&self, expected: i32) -> Status {
+        let limits = self.budget.spec.as_ref().map(|it| (&it.max_unavailable, &it.min_available));
+        let share = |share| scaled(Some(share), expected, Round::Up);
+        let (expected, desired) = match limits {
+            Some((Some(most), _)) => (expected, expected.saturating_sub(share(most)).max(0)),
+            Some((_, Some(least))) => (expected, share(least)),
+            _ => (0, 0),
+        };
+        let disrupted = self.evicted().filter(|(_, since)| deadline(since) > self.now);
+        let disrupted: BTreeMap<_, _> =
+            disrupted.map(|(pod, since)| (pod.name().to_owned(), since.clone())).collect();
+        let is_healthy = |pod: &&Pod| pods::is_ready(pod) && !disrupted.contains_key(pod.name());
+        let healthy = number(self.staying().filter(is_healthy).count());
+        // Without pods nothing is allowed, so that the first ones are safe until they are counted.
+        let allowed = if expected > 0 { healthy.saturating_sub(desired).max(0) } else { 0 };
+        let status = Status {
+            observed_generation: self.budget.metadata.generation,
+            disrupted_pods: Some(disrupted).filter(|pods| !pods.is_empty()),
+            disruptions_allowed: allowed,
+            current_healthy: healthy,
+            desired_healthy: desired,
+            expected_pods: expected,
+            ..self.before.clone()
+        };
+        self.explained(status, if allowed > 0 { "SufficientPods" } else { "InsufficientPods" }, "")
+    }
+
+    /// If it is not known how many pods must stay, none may go.
+    fn failure(&self, why: &str) -> (Status, Vec<Action>) {
+        let message = format!("Failed to calculate the number of expected pods: {why}");
+        let event =
+            Action::warning(self.budget, SOURCE, "CalculateExpectedPodCountFailed", message);
+        let status = Status { disruptions_allowed: 0, ..self.before.clone() };
+        (self.explained(status, "SyncFailed", why), vec![event])
+    }
+
+    fn explained(&self, mut status: Status, reason: &str, message: &str) -> Status {
+        let value = if status.disruptions_allowed > 0 { "True" } else { "False" };
+        let mut condition = conditions::new("DisruptionAllowed", value, reason, message, self.now);
+        condition.observed_generation = status.observed_generation;
+        conditions::set(status.conditions.get_or_insert_default(), condition);
+        status
+    }
+
+    fn events(&self) -> Vec<Action> {
+        let (budget, mut events) = (self.budget, Vec::new());
+        if self.pods.is_empty() {
+            events.push(Action::event(budget, SOURCE, "NoPods", "No matching pods found"));
+        }
+        if needs_scale(budget) && self.pods.iter().any(|pod| pod.controller().is_none()) {
+            let message = selector(budget).map(unmanaged_message).unwrap_or_default();
+            events.push(Action::warning(budget, SOURCE, "UnmanagedPods", message));
+        }
+        for (pod, _) in self.evicted().filter(|(_, since)| deadline(since) <= self.now) {
+            // Upstream names the namespace twice.
+            let name = [budget.namespace(); 2].join("/");
+            let message = format!("Pod was expected by PDB {name} to be deleted but it wasn't");
+            events.push(Action::warning(pod, SOURCE, "NotDeleted", message));
+        }
+        events
+    }
+}
+
+/// The selector is printed as Go prints it.
+fn unmanaged_message(selector: &LabelSelector) -> String {
+    let mut text = "&LabelSelector{MatchLabels:map[string]string{".to_owned();
+    text.extend(
+        selector.match_labels.iter().flatten().map(|(key, value)| format!("{key}: {value},")),
+    );
+    text += "},MatchExpressions:[]LabelSelectorRequirement{";
+    for term in selector.match_expressions.iter().flatten() {
+        let (key, operator) = (&term.key, &term.operator);
+        let values = term.values.as_deref().unwrap_or_default().join(" ");
+        text += &format!(
+            "LabelSelectorRequirement{{Key:{key},Operator:{operator},Values:[{values}],}},"
+        );
+    }
+    format!(
+        "Pods selected by this PodDisruptionBudget (selector: {text}}},}}) were found to be \
+         unmanaged. As a result, the status of the PDB cannot be calculated correctly, which may \
+         result in undefined behavior. To account for these pods please set \
+         \".spec.minAvailable\" field of the PDB to an integer value."
+    )
 }
 
 #[cfg(test)]

@@ -1,191 +1,132 @@
-//! Counts what the objects of a namespace use of its resource quotas.
+//! Keeps `status.used` of resource quotas equal to what the objects of their namespace use.
 //!
-//! The server counts as it admits; this finds what it could not know: what has gone since.
+//! Admission raises the status before this controller sees the new object. To lower it at that moment would let
+//! too much in. So the status is written at once only if the spec has changed, something was released, or it is too low;
+//! any other difference is corrected when the quota has not been written for a while.
 
-use std::collections::BTreeSet;
+mod ledger;
+
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jiff::Timestamp;
-use kstore_agent_machinery::Controller;
-use kstore_agent_machinery::action::{Action, Decision, Next};
-use kstore_agent_machinery::objects::labels;
-use kstore_agent_machinery::objects::pods;
-use kstore_agent_machinery::objects::quantity::{self, Amounts, Milli};
-use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
+use jiff::{SignedDuration, Timestamp};
+use kstore_agent_machinery::action::{Action, Decision, Next, Outcome};
+use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched, version_of};
 use kstore_agent_machinery::world::{Change, World};
-use kstore_kubernetes_types::core::{Pod, ResourceQuota, ResourceQuotaSpec, ResourceQuotaStatus};
+use kstore_agent_machinery::{Controller, Keys, Logic};
+use kstore_kubernetes_types::core::ResourceQuota;
 use kstore_kubernetes_types::meta::Quantity;
+use kstore_objects::amounts::{Amounts, amounts, only};
 
-/// How often everything is counted again without a reason.
-const RECOUNT: Duration = Duration::from_secs(300);
+use ledger::{Ledger, tree};
+
+/// How often everything is counted anew. Pods that are stuck in their deletion stop counting then.
+const RECOUNT: SignedDuration = SignedDuration::from_mins(5);
+
+/// For how long a status may differ without a reason that this controller has seen.
+const TOLERATED: SignedDuration = SignedDuration::from_secs(5);
+
+/// How often a quota is looked at that counts a resource which has not been discovered.
+const AWAIT_DISCOVERY: Duration = Duration::from_secs(1);
 
 pub(crate) fn controller() -> Controller {
-    Controller::new("resourcequota-controller", keys, decide)
-        .watching(&[Kind::Pod, Kind::ResourceQuota, Kind::Service])
+    Controller::with_state("resourcequota-controller", Quotas::default())
+        .watching(&[Kind::ResourceQuota, Kind::DeviceClass])
+        .watching(&ledger::EVALUATED)
         .watching_metadata()
 }
 
-fn keys(world: &World, change: &Change, out: &mut BTreeSet<Key>) {
-    let namespace = match change {
-        Change::Ownership { .. } => return,
-        Change::Meta { namespace, .. } => namespace.as_str(),
-        Change::Object { old, new } => {
-            if let Some(Object::ResourceQuota(quota)) = new {
-                out.insert(quota.key());
+#[derive(Default)]
+struct Quotas(BTreeMap<Key, Tracked>);
+
+struct Tracked {
+    ledger: Ledger,
+    /// The usage at the previous decision.
+    previous: Amounts,
+    is_due: bool,
+    /// The resource version of the quota, and when it was first decided about.
+    seen: (u64, Timestamp),
+}
+
+impl Logic for Quotas {
+    fn keys(&mut self, world: &World, change: &Change, out: &mut Keys) {
+        if let Change::Object { old: Some(Object::ResourceQuota(old)), new } = change
+            && !matches!(new, Some(Object::ResourceQuota(new)) if new.spec == old.spec)
+        {
+            self.0.remove(&old.key());
+        }
+        let namespace = match change {
+            Change::Meta { namespace } => Some(namespace),
+            _ => change.either().and_then(|object| object.meta().namespace.as_ref()),
+        };
+        for quota in namespace.into_iter().flat_map(|it| world.tables.quotas.within(it)) {
+            if let Some(tracked) = self.0.get_mut(&quota.key()) {
+                tracked.ledger.follow(world, change);
             }
-            // Updates do not change how many there are, but for pods.
-            let counts = old.is_none() || new.is_none() || matches!(new, Some(Object::Pod(_)));
-            match change.either() {
-                Some(object) if counts => object.meta().namespace.as_deref().unwrap_or_default(),
-                _ => "",
-            }
-        }
-    };
-    if !namespace.is_empty() {
-        out.extend(world.tables.quotas.within(namespace).map(|quota| quota.key()));
-    }
-}
-
-fn decide(world: &World, key: &Key, _: Timestamp) -> Decision {
-    let Some(quota) = world.tables.quotas.find(key).filter(|quota| !quota.is_deleting()) else {
-        return Decision::nothing();
-    };
-    let spec = quota.spec.clone().unwrap_or_default();
-    let hard = spec.hard.clone().unwrap_or_default();
-    let used = used(world, key, &spec);
-    let before = quota.status.clone().unwrap_or_default();
-    let idle = Decision { steps: Vec::new(), next: Next::After(RECOUNT) };
-    if before.hard.unwrap_or_default() == hard && quantity::amounts(before.used.as_ref()) == used {
-        return idle;
-    }
-    let print = |(name, amount): (&String, &Milli)| {
-        (name.clone(), Quantity(quantity::print(name, *amount)))
-    };
-    let mut changed: ResourceQuota = (**quota).clone();
-    changed.status = Some(ResourceQuotaStatus {
-        hard: Some(hard),
-        used: Some(used.iter().map(print).collect()),
-        rest: before.rest,
-    });
-    let mut decision = Decision::one(Action::replace_status(&changed));
-    decision.next = idle.next;
-    decision
-}
-
-fn used(world: &World, key: &Key, spec: &ResourceQuotaSpec) -> Amounts {
-    let namespace = key.namespace.as_str();
-    let mut pods = Amounts::new();
-    for pod in world.tables.pods.within(namespace) {
-        if !pods::is_finished(pod) && in_scope(pod, spec) {
-            quantity::add(&mut pods, &usage(pod));
+            out.insert(quota.key());
         }
     }
-    let hard = spec.hard.iter().flatten();
-    hard.map(|(name, _)| {
-        let amount = pods.get(name).copied();
-        let amount = amount.unwrap_or_else(|| objects(world, namespace, name));
-        (name.clone(), amount)
-    })
-    .collect()
-}
 
-/// Objects that a quota counts by a name of their own.
-const COUNTED: [&str; 6] = [
-    "configmaps",
-    "persistentvolumeclaims",
-    "replicationcontrollers",
-    "resourcequotas",
-    "secrets",
-    "services",
-];
-
-fn objects(world: &World, namespace: &str, name: &str) -> Milli {
-    let count = |group: &str, plural: &str| {
-        Milli::try_from(world.graph.count(group, plural, namespace)).unwrap_or(0) * 1000
-    };
-    if COUNTED.contains(&name) {
-        return count("", name);
-    }
-    if let Some(counted) = name.strip_prefix("count/") {
-        let (plural, group) = counted.split_once('.').unwrap_or((counted, ""));
-        return count(group, plural);
-    }
-    let services = world.tables.services.within(namespace);
-    let kind = |service: &kstore_kubernetes_types::core::Service| {
-        service.spec.as_ref().and_then(|spec| spec.type_.clone()).unwrap_or_default()
-    };
-    let number: usize = match name {
-        "services.loadbalancers" => services.filter(|s| kind(s) == "LoadBalancer").count(),
-        "services.nodeports" => services
-            .filter(|s| matches!(kind(s).as_str(), "NodePort" | "LoadBalancer"))
-            .map(|s| s.spec.iter().flat_map(|spec| spec.ports.iter().flatten()).count())
-            .sum(),
-        _ => 0,
-    };
-    Milli::try_from(number).unwrap_or(0) * 1000
-}
-
-/// What one pod counts for, under every name that a quota may use.
-fn usage(pod: &Pod) -> Amounts {
-    let mut usage = Amounts::new();
-    let requests = pods::requests(pod);
-    for (name, amount) in &requests {
-        if matches!(name.as_str(), "cpu" | "memory" | "ephemeral-storage") {
-            usage.insert(name.clone(), *amount);
+    fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
+        let Some(quota) = world.tables.quotas.find(key) else { return Decision::nothing() };
+        let tracked = self.0.entry(key.clone()).or_insert_with(|| Tracked {
+            ledger: Ledger::count(world, quota, now),
+            previous: Amounts::new(),
+            is_due: true,
+            seen: (0, now),
+        });
+        if now >= tracked.ledger.counted_at + RECOUNT {
+            tracked.ledger = Ledger::count(world, quota, now);
         }
-        usage.insert(format!("requests.{name}"), *amount);
+        tracked.decide(world, quota, now)
     }
-    for (name, amount) in limits(pod) {
-        usage.insert(format!("limits.{name}"), amount);
-    }
-    usage.insert("pods".to_owned(), 1000);
-    usage.insert("count/pods".to_owned(), 1000);
-    usage
-}
 
-/// The limits are added up as the requests are.
-fn limits(pod: &Pod) -> Amounts {
-    let mut limited = pod.clone();
-    let Some(spec) = &mut limited.spec else { return Amounts::new() };
-    let containers = spec.containers.iter_mut().chain(spec.init_containers.iter_mut().flatten());
-    for container in containers {
-        if let Some(resources) = &mut container.resources {
-            resources.requests = resources.limits.take();
+    fn finished(&mut self, _: &World, key: &Key, outcome: Outcome, _: &mut Keys) {
+        if let Some(tracked) = self.0.get_mut(key) {
+            tracked.is_due = outcome.failure.is_some();
         }
     }
-    if let Some(resources) = &mut spec.resources {
-        resources.requests = resources.limits.take();
-    }
-    pods::requests(&limited)
 }
 
-fn in_scope(pod: &Pod, spec: &ResourceQuotaSpec) -> bool {
-    let plain = spec.scopes.iter().flatten().all(|scope| has_scope(pod, scope));
-    let terms = spec.scope_selector.iter().flat_map(|s| s.match_expressions.iter().flatten());
-    plain
-        && terms.into_iter().all(|term| {
-            if term.scope_name == "PriorityClass" {
-                let class = pod.spec.as_ref().and_then(|spec| spec.priority_class_name.as_ref());
-                let values = term.values.as_deref().unwrap_or_default();
-                labels::meets(&term.operator, class, values)
-            } else {
-                has_scope(pod, &term.scope_name)
-            }
-        })
+impl Tracked {
+    fn decide(&mut self, world: &World, quota: &ResourceQuota, now: Timestamp) -> Decision {
+        let counted = self.ledger.usage(world);
+        let fields = tree(quota);
+        let [hard, stated_hard, stated] =
+            [["spec", "hard"], ["status", "hard"], ["status", "used"]]
+                .map(|path| amounts(&fields, &path));
+        let is_released = self.previous.iter().any(|(name, was)| counted.get(name) < Some(was));
+        let is_too_low = counted.iter().any(|(name, is)| stated.get(name) < Some(is));
+        let is_due = std::mem::take(&mut self.is_due) || is_released || is_too_low;
+        if self.seen.0 != version_of(&quota.metadata) {
+            self.seen = (version_of(&quota.metadata), now);
+        }
+        // What cannot be counted here stays as it is stated.
+        let mut used = only(&stated, |name| hard.contains_key(name));
+        used.extend(counted.clone());
+        self.previous = counted;
+        if (&hard, &used) == (&stated_hard, &stated) {
+            return Decision::nothing().then(self.next(world, now));
+        }
+        if !is_due && now < self.seen.1 + TOLERATED {
+            return Decision::nothing().then(Next::at(self.seen.1 + TOLERATED, now));
+        }
+        let mut changed = quota.clone();
+        let status = changed.status.get_or_insert_default();
+        (status.hard, status.used) = (Some(quantities(hard)), Some(quantities(used)));
+        Decision::one(Action::replace_status(&changed)).then(self.next(world, now))
+    }
+
+    fn next(&self, world: &World, now: Timestamp) -> Next {
+        if self.ledger.awaits_discovery(world) {
+            return Next::After(AWAIT_DISCOVERY);
+        }
+        Next::at(self.ledger.counted_at + RECOUNT, now)
+    }
 }
 
-fn has_scope(pod: &Pod, scope: &str) -> bool {
-    let spec = pod.spec.as_ref();
-    let terminating = spec.is_some_and(|spec| spec.active_deadline_seconds.is_some());
-    let class = pod.status.as_ref().and_then(|status| status.qos_class.as_deref());
-    match scope {
-        "Terminating" => terminating,
-        "NotTerminating" => !terminating,
-        "BestEffort" => class == Some("BestEffort"),
-        "NotBestEffort" => class != Some("BestEffort"),
-        "PriorityClass" => spec.is_some_and(|spec| spec.priority_class_name.is_some()),
-        _ => true,
-    }
+fn quantities(amounts: Amounts) -> BTreeMap<String, Quantity> {
+    amounts.into_iter().map(|(name, amount)| (name, Quantity(amount.to_string()))).collect()
 }
 
 #[cfg(test)]

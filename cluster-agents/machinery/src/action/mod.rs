@@ -113,8 +113,6 @@ pub enum Action {
     Refresh(Target),
     /// Binds a pod. The world learns of it by the watch only.
     Bind { pod: Key, uid: String, node: String },
-    /// Finds out whether an owner with this uid exists, and tells the graph if not.
-    Confirm { target: Target, uid: String },
     /// Runs a task; its reply is in the [`Outcome`].
     Run(Task),
     /// Records an event; never fails, and nothing waits for it.

@@ -185,7 +185,6 @@ impl Engine {
                     key: target.key,
                     uid,
                 }),
-                Lesson::Absent(uid) => self.apply(Delta::OwnerAbsent { uid }),
                 Lesson::Reply(reply) => replies.push(reply),
                 Lesson::Nothing => {}
             }

@@ -25,8 +25,6 @@ pub(super) enum Lesson {
     Object(Object),
     /// The object with this uid is gone.
     Deleted(Target, String),
-    /// There is no owner with this uid.
-    Absent(String),
     Reply(Reply),
 }
 
@@ -111,11 +109,6 @@ impl Writer {
             }
             Action::Delete { target, deletion } => self.delete(target, deletion).await,
             Action::Bind { pod, uid, node } => self.bind(&pod, &uid, &node).await,
-            Action::Confirm { target, uid } => {
-                let found = rest::metadata(&self.client, &target.path(Part::Whole)).await?;
-                let exists = found.is_some_and(|meta| meta.uid.as_ref() == Some(&uid));
-                Ok(if exists { Lesson::Nothing } else { Lesson::Absent(uid) })
-            }
             Action::Run(task) => task.run(self.client.clone()).await.map(Lesson::Reply),
             Action::Event(note) => {
                 self.recorder.record(*note);

@@ -36,11 +36,13 @@ impl Served {
     }
 }
 
-/// The preferred version of everything that is served.
+/// Everything that is served.
 #[derive(Clone, Debug, Default)]
 pub struct All {
-    /// The resources, without subresources.
+    /// The resources, without subresources, each in the most preferred version that has it.
     pub resources: Vec<Served>,
+    /// The same resources in their other versions.
+    pub other_versions: Vec<Served>,
     /// Groups that could not be asked about.
     pub failures: Vec<String>,
     /// The names of those groups; `None` if not even the list of groups could be read.
@@ -65,15 +67,15 @@ pub async fn served(client: &Client) -> All {
             return all;
         }
     };
-    for group in groups.groups {
-        let Some(preferred) = group.preferred_version.or(group.versions.into_iter().next()) else {
-            continue;
-        };
-        match read(client, &format!("/apis/{}", preferred.group_version)).await {
-            Ok(list) => all.add(&group.name, &preferred.version, list),
-            Err(error) => {
-                all.failures.push(format!("{}: {error}", preferred.group_version));
-                failed.insert(group.name);
+    for mut group in groups.groups {
+        group.versions.sort_by_key(|version| Some(version) != group.preferred_version.as_ref());
+        for version in &group.versions {
+            match read(client, &format!("/apis/{}", version.group_version)).await {
+                Ok(list) => all.add(&group.name, &version.version, list),
+                Err(error) => {
+                    all.failures.push(format!("{}: {error}", version.group_version));
+                    failed.insert(group.name.clone());
+                }
             }
         }
     }
@@ -93,7 +95,13 @@ impl All {
 
     fn add(&mut self, group: &str, version: &str, list: ApiResourceList) {
         let whole = list.resources.into_iter().filter(|resource| !resource.name.contains('/'));
-        self.resources.extend(whole.map(|resource| one(group, version, resource)));
+        for resource in whole {
+            let mut of_group =
+                self.resources.iter().rev().take_while(|it| it.resource.group == group);
+            let is_known = of_group.any(|known| known.resource.plural == resource.name);
+            let list = if is_known { &mut self.other_versions } else { &mut self.resources };
+            list.push(one(group, version, resource));
+        }
     }
 }
 

@@ -14,6 +14,9 @@ use crate::world::kinds::{Kind, Resource};
 /// How often the server is asked whether it serves other resources by now.
 const DISCOVER: Duration = Duration::from_secs(30);
 
+/// The same after the server did not answer.
+const RETRY: Duration = Duration::from_secs(1);
+
 /// Follows all resources but those whose objects are `watched` anyway.
 pub(crate) async fn follow_all(client: Client, watched: BTreeSet<Kind>, out: Subscribers) {
     let mut followers = JoinSet::new();
@@ -25,23 +28,31 @@ pub(crate) async fn follow_all(client: Client, watched: BTreeSet<Kind>, out: Sub
         for failure in &all.failures {
             warn!(failure, "cannot discover");
         }
-        let mut served = BTreeSet::new();
-        for found in all.resources.iter().filter(|found| found.can_be_collected()) {
-            let resource = found.resource.clone();
-            served.insert(resource.clone());
-            if out.send(Delta::Served { resource: resource.clone() }).await.is_err() {
+        if !all.is_complete_for("") {
+            tokio::time::sleep(RETRY).await;
+            continue;
+        }
+        let collected = all.resources.iter().filter(|found| found.can_be_collected());
+        let served: BTreeSet<Resource> = collected.map(|found| found.resource.clone()).collect();
+        let is_new = |resource: &&Resource| {
+            !followed.contains_key(resource)
+                && !Kind::of(resource).any(|kind| kind.is_whole() && watched.contains(&kind))
+        };
+        let new: Vec<Resource> = served.iter().filter(is_new).cloned().collect();
+        let mut news = vec![Delta::Listing { resources: new.clone() }];
+        news.extend(served.iter().cloned().map(|resource| Delta::Served { resource }));
+        for delta in news {
+            if out.send(delta).await.is_err() {
                 return;
             }
-            let is_watched =
-                Kind::of(&resource).any(|kind| kind.is_whole() && watched.contains(&kind));
-            if !is_watched && !followed.contains_key(&resource) {
-                if streams_left == 0 {
-                    (shared, streams_left) = (client.multiplexed().await, MULTIPLEXED_MOST);
-                }
-                streams_left -= 1;
-                let work = informer::follow_metadata(shared.clone(), resource.clone(), out.clone());
-                followed.insert(resource, followers.spawn(work));
+        }
+        for resource in new {
+            if streams_left == 0 {
+                (shared, streams_left) = (client.multiplexed().await, MULTIPLEXED_MOST);
             }
+            streams_left -= 1;
+            let work = informer::follow_metadata(shared.clone(), resource.clone(), out.clone());
+            followed.insert(resource, followers.spawn(work));
         }
         // What is no longer served has no objects any more. A failure proves nothing.
         let is_gone =

@@ -22,8 +22,8 @@ pub enum Delta {
     Answered(Object),
     /// The answer to a deletion: the object has gone.
     AnsweredGone { resource: Resource, key: Key, uid: String },
-    /// The server has no object with the uid that an owner reference names.
-    OwnerAbsent { uid: String },
+    /// Discovery has named these resources; a `MetaReplaced` for each will follow.
+    Listing { resources: Vec<Resource> },
     /// The metadata of all objects of a resource as of `revision`.
     MetaReplaced { resource: Resource, revision: u64, metas: Vec<ObjectMeta> },
     /// The metadata of a new or changed object.

@@ -128,7 +128,7 @@ impl World {
                 self.graph.remove(meta.uid.as_deref().unwrap_or_default());
                 out.push(Change::Meta { namespace: meta.namespace.unwrap_or_default() });
             }
-            Delta::OwnerAbsent { uid } => self.graph.confirm_absent(&uid),
+            Delta::Listing { resources } => self.graph.await_lists(resources),
             Delta::Served { resource } => self.graph.serve(resource),
         }
         out.extend(self.graph.take_pending().into_iter().map(|uid| Change::Ownership { uid }));

@@ -61,11 +61,12 @@ impl Item {
 pub struct Graph {
     items: BTreeMap<String, Item>,
     dependents: BTreeMap<String, BTreeSet<String>>,
-    by_resource: BTreeMap<Resource, BTreeSet<String>>,
+    /// Uids by resource and namespace.
+    by_resource: BTreeMap<Resource, BTreeMap<String, BTreeSet<String>>>,
     /// Objects that the collector should look at; taken by the engine.
     pending: BTreeSet<String>,
-    /// Owners that the server has said do not exist. Forgotten when their last dependent goes.
-    absent: BTreeSet<String>,
+    /// Resources whose first list has not come; `None` before the first discovery.
+    unlisted: Option<BTreeSet<Resource>>,
     /// How owner references name resources: by group and kind.
     resources: BTreeMap<(String, String), Resource>,
 }
@@ -82,11 +83,6 @@ impl Graph {
         uids.filter_map(|uid| Some((uid, self.items.get(uid)?)))
     }
 
-    /// Whether an owner is known not to exist.
-    pub fn is_absent(&self, uid: &str) -> bool {
-        self.absent.contains(uid)
-    }
-
     /// The resource that an owner reference names, if it is served.
     pub fn resource_of(&self, owner: &OwnerReference) -> Option<&Resource> {
         let group = owner.api_version.split_once('/').map_or("", |(group, _)| group);
@@ -99,16 +95,23 @@ impl Graph {
         self.resources.insert(name, resource);
     }
 
-    /// How many objects of a resource a namespace has.
-    pub fn count(&self, group: &str, plural: &str, namespace: &str) -> usize {
-        let uids = self
-            .by_resource
-            .iter()
-            .filter(|(resource, _)| resource.group == group && resource.plural == plural)
-            .flat_map(|(_, uids)| uids);
-        uids.filter_map(|uid| self.items.get(uid))
-            .filter(|item| item.key.namespace == namespace)
-            .count()
+    /// The first lists of these resources are on their way.
+    pub(super) fn await_lists(&mut self, resources: Vec<Resource>) {
+        self.unlisted.get_or_insert_default().extend(resources);
+    }
+
+    /// Whether every resource that discovery has named has been listed.
+    pub fn is_complete(&self) -> bool {
+        self.unlisted.as_ref().is_some_and(BTreeSet::is_empty)
+    }
+
+    /// How many objects of a resource a namespace has; `None` unless the resource has been listed.
+    pub fn count(&self, group: &str, plural: &str, namespace: &str) -> Option<usize> {
+        let following = self.resources.range((group.to_owned(), String::new())..).map(|(_, it)| it);
+        let resource =
+            following.take_while(|it| it.group == group).find(|it| it.plural == plural)?;
+        let uids = self.by_resource.get(resource).and_then(|namespaces| namespaces.get(namespace));
+        (!self.unlisted.as_ref()?.contains(resource)).then(|| uids.map_or(0, BTreeSet::len))
     }
 
     pub(super) fn take_pending(&mut self) -> BTreeSet<String> {
@@ -122,17 +125,12 @@ impl Graph {
         if known.is_some_and(|known| known.version > item.version || *known == item) {
             return;
         }
-        let before: Vec<OwnerReference> =
-            self.items.remove(&uid).map(|item| item.owners).unwrap_or_default();
-        for owner in &before {
-            self.unlink(&owner.uid, &uid);
-            // An owner that waits for its dependents may have one less to wait for.
-            self.pending.insert(owner.uid.clone());
-        }
+        self.take_out(&uid);
         for owner in &item.owners {
             self.dependents.entry(owner.uid.clone()).or_default().insert(uid.clone());
         }
-        self.by_resource.entry(resource.clone()).or_default().insert(uid.clone());
+        let namespaces = self.by_resource.entry(resource.clone()).or_default();
+        namespaces.entry(item.key.namespace.clone()).or_default().insert(uid.clone());
         if item.awaits_dependents() {
             // They are deleted along with it.
             self.pending.extend(self.dependents.get(&uid).into_iter().flatten().cloned());
@@ -140,49 +138,43 @@ impl Graph {
         if !item.owners.is_empty() || item.awaits_dependents() || item.orphans_dependents() {
             self.pending.insert(uid.clone());
         }
-        self.absent.remove(&uid);
         self.items.insert(uid, item);
     }
 
     pub(super) fn remove(&mut self, uid: &str) {
+        self.take_out(uid);
+        self.pending.extend(self.dependents.get(uid).into_iter().flatten().cloned());
+    }
+
+    fn take_out(&mut self, uid: &str) {
         let Some(item) = self.items.remove(uid) else { return };
-        if let Some(uids) = self.by_resource.get_mut(&item.resource) {
-            uids.remove(uid);
+        if let Some(namespaces) = self.by_resource.get_mut(&item.resource) {
+            unlink(namespaces, &item.key.namespace, uid);
         }
-        for owner in &item.owners {
-            self.unlink(&owner.uid, uid);
-            self.pending.insert(owner.uid.clone());
-        }
-        let left = self.dependents.get(uid).cloned().unwrap_or_default();
-        if !left.is_empty() {
-            self.absent.insert(uid.to_owned());
-            self.pending.extend(left);
+        for owner in item.owners {
+            unlink(&mut self.dependents, &owner.uid, uid);
+            // An owner that waits for its dependents may have one less to wait for.
+            self.pending.insert(owner.uid);
         }
     }
 
     /// Forgets items of a resource, not newer than `revision`, that a list did not name.
     pub(super) fn retain(&mut self, resource: &Resource, listed: &BTreeSet<String>, revision: u64) {
-        let known = self.by_resource.get(resource).cloned().unwrap_or_default();
+        if let Some(unlisted) = &mut self.unlisted {
+            unlisted.remove(resource);
+        }
+        let namespaces = self.by_resource.get(resource).into_iter().flat_map(BTreeMap::values);
+        let known: BTreeSet<String> = namespaces.flatten().cloned().collect();
         for uid in known.difference(listed) {
             if self.items.get(uid).is_some_and(|item| item.version <= revision) {
                 self.remove(uid);
             }
         }
     }
+}
 
-    /// The server has been asked about an owner that no watch has told of.
-    pub(super) fn confirm_absent(&mut self, uid: &str) {
-        self.absent.insert(uid.to_owned());
-        self.pending.extend(self.dependents.get(uid).into_iter().flatten().cloned());
-    }
-
-    fn unlink(&mut self, owner: &str, dependent: &str) {
-        if let Some(dependents) = self.dependents.get_mut(owner) {
-            dependents.remove(dependent);
-            if dependents.is_empty() {
-                self.dependents.remove(owner);
-                self.absent.remove(owner);
-            }
-        }
+fn unlink(sets: &mut BTreeMap<String, BTreeSet<String>>, entry: &str, uid: &str) {
+    if sets.get_mut(entry).is_some_and(|uids| uids.remove(uid) && uids.is_empty()) {
+        sets.remove(entry);
     }
 }

@@ -1,6 +1,7 @@
 //! Who goes when owners go.
 
-use kstore_agent_testing::{Server, flatten, resource};
+use kstore_agent_machinery::world::Delta;
+use kstore_agent_testing::{Server, resource};
 use serde_json::{Value, json};
 
 use super::*;
@@ -79,14 +80,13 @@ fn orphans_stay_and_forget_their_owner() {
 
 #[test]
 fn an_owner_that_nobody_has_seen_is_asked_for_before_anything_goes() {
-    let server = Server::with([account("child", &owned_by(&["ghost"], true))]);
-    let decision = decide(&server.world, &Key::new("", "uid-child"), server.now);
-    let actions = flatten(decision.steps);
-    assert!(
-        matches!(&actions[..], [Action::Confirm { uid, .. }] if uid == "uid-ghost"),
-        "{actions:?}"
-    );
-    let mut server = server;
+    let mut server = Server::with([account("child", &owned_by(&["ghost"], true))]);
+    let path = "/api/v1/namespaces/default/serviceaccounts/ghost";
+    server.answers.insert(path.to_owned(), account("ghost", &json!([])));
+    server.round(&mut [controller()]);
+    assert_eq!(names(&server), ["child"]);
+    server.answers.clear();
+    server.advance(1);
     server.settle(&mut [controller()]);
     assert!(names(&server).is_empty());
 }
@@ -106,6 +106,14 @@ fn a_reference_into_another_namespace_is_one_to_nobody() {
     let mut server = Server::with([owner, account("child", &owned_by(&["far"], true))]);
     server.settle(&mut [controller()]);
     assert_eq!(names(&server), ["far"]);
+}
+
+#[test]
+fn an_orphaning_owner_stays_until_all_resources_are_listed() {
+    let mut server = family();
+    server.world.apply(Delta::Listing { resources: vec![resource("Secret")] });
+    delete(&mut server, "parent", Some(Propagation::Orphan));
+    assert!(server.find("ServiceAccount", "parent").is_some());
 }
 
 #[test]

@@ -20,6 +20,8 @@ const COUNTED_MOST: usize = 500;
 /// What was left in a namespace when it was last emptied.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Remains {
+    /// Pods are still there, so nothing else was deleted. As on upstream, conditions do not count them.
+    pub(crate) awaits_pods: bool,
     /// Resources (as `plural.group`) and how many objects they still have.
     pub(crate) objects: BTreeMap<String, usize>,
     /// Finalizers and how many of these objects carry them.
@@ -45,10 +47,12 @@ pub(crate) async fn clear(client: &Client, namespace: &str) -> Result<Remains, F
     for resource in &pods {
         empty_resource(client, resource, namespace, &mut remains).await;
     }
-    if remains.objects.is_empty() {
-        for resource in &others {
-            empty_resource(client, resource, namespace, &mut remains).await;
-        }
+    if !remains.objects.is_empty() {
+        let (objects, finalizers) = Default::default();
+        return Ok(Remains { awaits_pods: true, objects, finalizers, ..remains });
+    }
+    for resource in &others {
+        empty_resource(client, resource, namespace, &mut remains).await;
     }
     Ok(remains)
 }

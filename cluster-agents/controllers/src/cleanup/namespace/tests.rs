@@ -21,9 +21,10 @@ fn decision(server: &Server, remains: &Remains) -> Decision {
 
 #[test]
 fn an_empty_namespace_loses_our_finalizer_and_keeps_others() {
-    let (server, remains) = (going(), Remains::default());
+    let (mut server, remains) = (going(), Remains::default());
     let first = Namespaces::default().decide(&server.world, &Key::new("", "a"), server.now);
     assert!(matches!(flatten(first.steps)[..], [Action::Run(_)]));
+    server.perform(decision(&server, &remains).steps);
     let actions = flatten(decision(&server, &remains).steps);
     let [Action::Replace { part: Part::Finalize, body, .. }] = actions.as_slice() else {
         panic!("{actions:?}")
@@ -67,11 +68,9 @@ fn what_remains_is_told_and_tried_again_later() {
 #[test]
 fn the_last_pod_that_goes_ends_the_wait() {
     let mut server = going();
-    let objects = [("pods.".to_owned(), 1)].into_iter().collect();
-    let remains = Remains { objects, ..Remains::default() };
-    for action in flatten(decision(&server, &remains).steps) {
-        server.act(action);
-    }
+    let remains = Remains { awaits_pods: true, ..Remains::default() };
+    server.perform(decision(&server, &remains).steps);
+    server.advance(1);
     assert!(matches!(flatten(decision(&server, &remains).steps)[..], [Action::Run(_)]));
 }
 

@@ -1,6 +1,6 @@
 //! How many pods may go.
 
-use kstore_agent_testing::{Server, replica_set, seconds};
+use kstore_agent_testing::{Server, replica_set};
 use serde_json::{Value, json};
 
 use super::*;
@@ -62,11 +62,8 @@ fn an_evicted_pod_counts_as_gone_until_it_was_to_be_deleted_long_ago() {
     server.patch("PodDisruptionBudget", "b", &evicted);
     server.settle(&mut [controller()]);
     assert_eq!(counted(&server), [1, 2, 1, 4]);
-    server.now = server.now.saturating_add(seconds(121)).unwrap();
-    let key = Key::new("default", "b");
-    for action in kstore_agent_testing::flatten(decide(&server.world, &key, server.now).steps) {
-        server.act(action);
-    }
+    server.advance(121);
+    server.settle(&mut [controller()]);
     assert_eq!(counted(&server), [2, 3, 1, 4]);
 }
 

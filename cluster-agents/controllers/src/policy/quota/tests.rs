@@ -39,7 +39,7 @@ fn unfinished_pods_and_all_objects_are_counted() {
         "count/replicasets.apps": "9", "requests.x.io/gpu": "1"});
     assert_eq!(
         used(&hard, &json!({})),
-        json!({"count/pods": "2", "count/replicasets.apps": "0", "cpu": "1500m",
+        json!({"count/pods": "3", "count/replicasets.apps": "0", "cpu": "1500m",
             "limits.memory": "2Mi", "pods": "2", "requests.cpu": "1500m",
             "requests.x.io/gpu": "0", "services": "1", "services.nodeports": "2"})
     );
@@ -51,4 +51,22 @@ fn a_scope_leaves_pods_out() {
         let used = used(&json!({"pods": "9"}), &json!({"scopes": [scope]}));
         assert_eq!(used["pods"], expected, "{scope}");
     }
+}
+
+#[test]
+fn what_admission_has_charged_is_not_taken_back_before_the_pod_can_be_seen() {
+    let quota = json!({"kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"pods": "9"}}});
+    let (mut server, mut controllers) = (Server::with([quota]), [controller()]);
+    server.settle(&mut controllers);
+    server.patch("ResourceQuota", "q", &json!({"status": {"used": {"pods": "2"}}}));
+    server.put(pod("a", "Running", "1"));
+    let mut used = |server: &mut Server| {
+        server.settle(&mut controllers);
+        server.find("ResourceQuota", "q").unwrap()["status"]["used"]["pods"].take()
+    };
+    assert_eq!(used(&mut server), "2");
+    server.advance(5);
+    assert_eq!(used(&mut server), "1", "the second pod never came");
+    server.remove("Pod", "a");
+    assert_eq!(used(&mut server), "0");
 }
