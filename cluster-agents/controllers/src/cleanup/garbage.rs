@@ -44,14 +44,11 @@ pub(crate) fn controller() -> Controller {
 
 #[derive(Default)]
 struct Collector {
-    started: Timestamp,
+    /// The time of its first decision.
+    started: Option<Timestamp>,
 }
 
 impl Logic for Collector {
-    fn started(&mut self, _: &World, now: Timestamp, _: &mut Keys) {
-        self.started = now;
-    }
-
     fn keys(&mut self, _: &World, change: &Change, out: &mut Keys) {
         if let Change::Ownership { uid } = change {
             out.insert(Key::new("", uid));
@@ -61,8 +58,9 @@ impl Logic for Collector {
     fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
         let uid = key.name.as_str();
         let Some(item) = world.graph.item(uid) else { return Decision::nothing() };
-        // An owner would go without the dependents that have not been listed yet being orphaned.
-        if !world.graph.is_complete() && now.duration_since(self.started) < LISTING_PATIENCE {
+        let started = *self.started.get_or_insert(now);
+        // An owner must not be released while some of its dependents may still be unlisted.
+        if !world.graph.is_complete() && now.duration_since(started) < LISTING_PATIENCE {
             return Decision::nothing().then(Next::Failed);
         }
         if item.orphans_dependents() {
