@@ -43,9 +43,6 @@ pub(crate) fn spawn_linked(surroundings: Surroundings, more_flags: &[String]) ->
             eprintln!("scenarios: going on without --{name}: {why}");
         }
     }
-    if controllers::agent(&options).is_err() {
-        "*".clone_into(&mut options.controllers);
-    }
     controllers::agent(&options)?;
     let agents = Agents {
         scheduler: Some(SchedulerOptions::default()),
