@@ -6,6 +6,7 @@ use crate::ControllerOptions;
 
 const AREAS: &[&[Entry]] = &[
     crate::workloads::CONTROLLERS,
+    crate::batch::CONTROLLERS,
     crate::policy::CONTROLLERS,
     crate::network::CONTROLLERS,
     crate::cleanup::CONTROLLERS,

@@ -3,7 +3,9 @@
 mod catalogue;
 mod conditions;
 mod options;
+mod query;
 
+mod batch;
 mod cleanup;
 mod devices;
 mod gated;
