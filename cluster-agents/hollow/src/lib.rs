@@ -8,6 +8,7 @@ mod addresses;
 mod admit;
 mod containers;
 mod kubelet;
+pub mod metrics;
 mod node;
 mod options;
 mod status;
