@@ -51,6 +51,8 @@ start_upstream_apiserver() {
   certificate ca /CN=scenarios
   certificate sa /CN=tokens
   certificate server /CN=kube-apiserver "${leaf[@]}" -addext subjectAltName=IP:127.0.0.1
+  certificate front-ca /CN=front-proxy
+  certificate front /CN=front-proxy-client -CA "$pki/front-ca.crt" -CAkey "$pki/front-ca.key" -addext basicConstraints=CA:FALSE
   certificate admin /O=system:masters/CN=kubernetes-admin "${leaf[@]}"
   cat >"$dir/kubeconfig" <<END
 current-context: it
@@ -63,6 +65,8 @@ END
     --bind-address 127.0.0.1 --secure-port "$secure" --advertise-address 192.0.2.1 --allow-privileged \
     --service-cluster-ip-range 10.96.0.0/12 --authorization-mode Node,RBAC --enable-bootstrap-token-auth \
     --client-ca-file "$pki/ca.crt" --tls-cert-file "$pki/server.crt" --tls-private-key-file "$pki/server.key" \
+    --requestheader-client-ca-file "$pki/front-ca.crt" --requestheader-username-headers X-Remote-User \
+    --proxy-client-cert-file "$pki/front.crt" --proxy-client-key-file "$pki/front.key" \
     --service-account-issuer https://kubernetes.default.svc.cluster.local \
     --service-account-key-file "$pki/sa.crt" --service-account-signing-key-file "$pki/sa.key"
 }

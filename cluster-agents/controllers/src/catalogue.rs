@@ -7,6 +7,7 @@ use crate::ControllerOptions;
 const AREAS: &[&[Entry]] = &[
     crate::workloads::CONTROLLERS,
     crate::batch::CONTROLLERS,
+    crate::autoscaler::CONTROLLERS,
     crate::policy::CONTROLLERS,
     crate::network::CONTROLLERS,
     crate::cleanup::CONTROLLERS,

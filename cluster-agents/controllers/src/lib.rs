@@ -5,6 +5,7 @@ mod conditions;
 mod options;
 mod query;
 
+mod autoscaler;
 mod batch;
 mod cleanup;
 mod devices;
@@ -16,6 +17,7 @@ mod policy;
 mod storage;
 mod workloads;
 
+pub use autoscaler::AutoscalerOptions;
 pub use catalogue::agent;
 pub use identity::Signer;
 pub use options::{ControllerOptions, FLAGS};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use kstore_agent_machinery::flags::{BOOL, FILE, Flag, duration, optional, parsed};
 use kstore_pki::{Pair, SigningKey};
 
-use crate::Signer;
+use crate::{AutoscalerOptions, Signer};
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
@@ -16,6 +16,8 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 pub struct ControllerOptions {
     /// Which of them run: `*` for those that are on by default, `name`, `-name`, separated by commas.
     pub controllers: String,
+    /// The horizontal pod autoscaler.
+    pub autoscaler: AutoscalerOptions,
 
     // Storage.
     /// How often a pending claim repeats the event that says what it waits for.
@@ -46,6 +48,7 @@ impl Default for ControllerOptions {
     fn default() -> Self {
         Self {
             controllers: "*".to_owned(),
+            autoscaler: AutoscalerOptions::default(),
             // Storage.
             claim_binder_sync_period: Duration::from_secs(15),
             enable_dynamic_provisioning: true,
@@ -84,6 +87,36 @@ pub const FLAGS: &[Flag<ControllerOptions>] = &[
         value: "LIST",
         help: "which run: * for the usual ones, NAME, -NAME (*)",
         set: |options, text| parsed(&mut options.controllers, text),
+    },
+    Flag {
+        name: "horizontal-pod-autoscaler-sync-period",
+        value: "DURATION",
+        help: "how often autoscalers read their metrics (15s)",
+        set: |options, text| duration(&mut options.autoscaler.sync_period, text),
+    },
+    Flag {
+        name: "horizontal-pod-autoscaler-downscale-stabilization",
+        value: "DURATION",
+        help: "how long the highest recommendation holds (5m)",
+        set: |options, text| duration(&mut options.autoscaler.downscale_stabilization, text),
+    },
+    Flag {
+        name: "horizontal-pod-autoscaler-tolerance",
+        value: "FRACTION",
+        help: "by how much a metric may miss its target (0.1)",
+        set: |options, text| parsed(&mut options.autoscaler.tolerance, text),
+    },
+    Flag {
+        name: "horizontal-pod-autoscaler-cpu-initialization-period",
+        value: "DURATION",
+        help: "how long a new pod must be ready for its CPU to count (5m)",
+        set: |options, text| duration(&mut options.autoscaler.cpu_initialization_period, text),
+    },
+    Flag {
+        name: "horizontal-pod-autoscaler-initial-readiness-delay",
+        value: "DURATION",
+        help: "how long changes of readiness count as part of the start (30s)",
+        set: |options, text| duration(&mut options.autoscaler.initial_readiness_delay, text),
     },
     Flag {
         name: "pvclaimbinder-sync-period",

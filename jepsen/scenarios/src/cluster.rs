@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use kstore_cluster_agents::hollow::metrics;
 use kstore_cluster_agents::{Clock, Surroundings};
 use kstore_kubernetes_client::Client;
 use serde_json::{Value, json};
@@ -83,7 +84,9 @@ impl Cluster {
 
     /// Plays a scenario and cleans up. Calls may overlap: one that must be alone waits for its turn.
     pub async fn play(&self, scenario: &Scenario, rules: &Rules<'_>) -> Outcome {
-        if scenario.required.iter().any(|word| self.observer.lock().resource(word).is_none()) {
+        if scenario.required.iter().any(|word| self.observer.lock().resource(word).is_none())
+            || scenario.needs_metrics && !self.has_metrics().await
+        {
             return Outcome::Skipped;
         }
         let _turn = match scenario.isolation {
@@ -97,6 +100,30 @@ impl Cluster {
         };
         self.clean_up(&namespace, scenario.isolation).await;
         played.map_or_else(Outcome::Failed, Outcome::Passed)
+    }
+
+    /// Serves the metrics API of hollow nodes on a socket, and waits until the API server passes requests on to it.
+    ///
+    /// # Errors
+    /// When it does not.
+    pub async fn serve_metrics(&self) -> Result<()> {
+        let surroundings = Surroundings::of(self.client.clone());
+        let server = tokio::spawn(metrics::serve(surroundings, Box::pin(std::future::pending())));
+        let deadline = Instant::now() + SETUP_MOST;
+        while !self.has_metrics().await {
+            if server.is_finished() {
+                return server.await.map_err(|why| why.to_string())?;
+            }
+            if Instant::now() > deadline {
+                return Err("the metrics API does not become available".to_owned());
+            }
+            sleep(TICK).await;
+        }
+        Ok(())
+    }
+
+    async fn has_metrics(&self) -> bool {
+        api::read(&self.client, "/apis/metrics.k8s.io/v1beta1").await.is_ok()
     }
 
     async fn discover(&self) -> Result<()> {

@@ -41,6 +41,8 @@ pub struct Scenario {
     pub isolation: Isolation,
     /// What upstream's agents made of it.
     pub recording: Option<Recording>,
+    /// Whether it is skipped without the resource metrics API.
+    pub needs_metrics: bool,
     pub(crate) steps: Vec<Line>,
     pub(crate) revealed: BTreeSet<String>,
     /// Resources, each with paths or reasons of events; with none if it is ignored as a whole.
@@ -67,6 +69,7 @@ impl Scenario {
         match text::words(text).as_slice() {
             [] => {}
             ["reveal", what @ ..] => self.revealed.extend(owned(what)),
+            ["requires", "metrics"] => self.needs_metrics = true,
             ["requires", resources @ ..] => self.required.extend(owned(resources)),
             ["ignore", resource, parts @ ..] => {
                 self.ignored.push(((*resource).to_owned(), owned(parts)));

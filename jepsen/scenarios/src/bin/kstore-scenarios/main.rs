@@ -127,6 +127,9 @@ async fn run(arguments: &Arguments) -> Result<()> {
         agents::spawn_linked(surroundings.clone(), &arguments.controller_flags)?;
     }
     let cluster = Cluster::connect(surroundings).await?;
+    if share.clone().any(|scenario| scenario.needs_metrics) {
+        cluster.serve_metrics().await?;
+    }
     play_all(&cluster, share.collect(), &arguments.rules(processes.as_ref()), arguments).await
 }
 
