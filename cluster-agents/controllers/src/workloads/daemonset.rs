@@ -75,8 +75,13 @@ impl Logic for DaemonSets {
             {
                 self.0.remove(&old.key());
             }
-            // Upstream does not react to this, and a conformance test expects its copy of a revision to last.
+            // A conformance test labels a revision, copies it, and expects that the two are not merged at once.
             (None, Some(Object::ControllerRevision(new))) if new.controller().is_some() => return,
+            (Some(Object::ControllerRevision(old)), Some(Object::ControllerRevision(new)))
+                if revisions::mean_the_same(world, old, new) =>
+            {
+                return;
+            }
             _ => {}
         }
         ownership::keys::<DaemonSet, Pod>(world, change, out);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kstore_agent_machinery::action::{Action, Part};
+use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::kinds::Watched;
 use kstore_kubernetes_types::apps::{ControllerRevision, DaemonSet, DaemonSetSpec};
 use kstore_kubernetes_types::core::Pod;
@@ -10,9 +11,25 @@ use serde_json::json;
 
 use crate::workloads::history::{History, REVISION_LABEL};
 use crate::workloads::length;
+use crate::workloads::ownership::Owner;
 
 pub(super) fn hash_of(revision: &ControllerRevision) -> &str {
     revision.label(REVISION_LABEL).unwrap_or(revision.name())
+}
+
+/// Whether an update of a revision is of no concern to the daemon set that owns it.
+pub(super) fn mean_the_same(
+    world: &World,
+    old: &ControllerRevision,
+    new: &ControllerRevision,
+) -> bool {
+    let sets = &world.tables.daemon_sets;
+    let set = new.controller().and_then(|owner| sets.named(new.namespace(), &owner.name));
+    let [before, after] = [old, new].map(|side| {
+        (side.controller(), side.revision, side.label(REVISION_LABEL), side.is_deleting())
+    });
+    before == after
+        && set.is_some_and(|set| set.selects(&old.metadata) && set.selects(&new.metadata))
 }
 
 /// Labels revisions that have no hash, and merges copies of the latest revision, which has `hash`, into it.

@@ -87,3 +87,20 @@ fn pods_follow_nodes_that_come_go_and_are_tainted() {
         cluster.server.world.tables.pods.all().filter_map(|pod| placement::target_node(pod));
     assert_eq!(nodes.collect::<Vec<_>>(), ["new"]);
 }
+
+#[test]
+fn labelling_and_copying_a_revision_does_not_wake_its_set() {
+    let mut cluster = Cluster::new(1, &json!({}));
+    let revision = cluster.server.world.tables.revisions.all().next().unwrap().clone();
+    cluster.server.patch(
+        "ControllerRevision",
+        revision.name(),
+        &json!({"metadata": {"labels": {"a": "b"}}}),
+    );
+    let mut copy = json!(*revision);
+    copy["metadata"]["name"] = json!("copy");
+    copy["metadata"]["uid"] = json!("copy");
+    cluster.server.put(copy);
+    cluster.settle();
+    assert_eq!(cluster.server.world.tables.revisions.len(), 2);
+}
