@@ -30,7 +30,7 @@ mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use kstore_agent_machinery::action::{Action, Decision, Next, Outcome, Step};
 use kstore_agent_machinery::objects::adoption;
 use kstore_agent_machinery::objects::lookup::PODS_BY_LABEL;
@@ -87,8 +87,6 @@ struct Memory {
     back_off: BackOff,
     /// A write had an unknown outcome, so there may be a pod that the cache lacks.
     may_miss_pods: bool,
-    last_census: Timestamp,
-    pod_count: i32,
 }
 
 impl Logic for Jobs {
@@ -119,14 +117,11 @@ impl Logic for Jobs {
         let (Some(job), Some(memory)) = (world.tables.jobs.find(key), self.0.get_mut(key)) else {
             return Decision::nothing();
         };
-        if let Some(end) = memory.batching_until(now) {
-            return Decision::nothing().then(Next::at(end, now));
-        }
         let claims = ownership::claim(world, job);
         if !claims.is_empty() {
             return Decision { steps: claims, next: Next::Idle };
         }
-        let census = memory.take_census(world, job, now);
+        let census = memory.take_census(world, job);
         reconcile(&census, memory, now)
     }
 
@@ -139,18 +134,10 @@ impl Logic for Jobs {
 }
 
 impl Memory {
-    /// A census reads all pods of the job, so changes are batched: for 20 ms per 100 pods, and a second at most.
-    fn batching_until(&self, now: Timestamp) -> Option<Timestamp> {
-        let period = SignedDuration::from_millis(i64::from(self.pod_count / 100 * 20).min(1000));
-        let end = self.last_census.checked_add(period).ok()?;
-        (self.last_census..end).contains(&now).then_some(end)
-    }
-
-    fn take_census<'a>(&mut self, world: &'a World, job: &'a Job, now: Timestamp) -> Census<'a> {
+    fn take_census<'a>(&mut self, world: &'a World, job: &'a Job) -> Census<'a> {
         let pods: Vec<&Pod> = world.tables.pods.owned_by(job).map(|pod| &**pod).collect();
         let uids: BTreeSet<&str> = pods.iter().map(|pod| pod.uid()).collect();
         self.listed.retain(|uid| uids.contains(uid.as_str()));
-        (self.last_census, self.pod_count) = (now, count(&pods));
         let census = Census::take(job, pods, &self.listed);
         self.back_off.observe(&census);
         census

@@ -128,7 +128,6 @@ fn a_creation_with_unknown_outcome_is_repeated_only_if_it_did_not_happen() {
 fn more_pods_than_one_decision_takes_are_all_counted() {
     let mut cluster = Cluster::with_job(json!({"completions": 520, "parallelism": 520}));
     cluster.end_pods("Succeeded");
-    (0..3).for_each(|_| cluster.wait(1));
     assert_eq!(cluster.status()["succeeded"], 520);
     assert_eq!(cluster.server.events.last().unwrap(), "Completed: Job completed");
 }
