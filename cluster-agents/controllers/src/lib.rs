@@ -20,4 +20,5 @@ mod workloads;
 pub use autoscaler::AutoscalerOptions;
 pub use catalogue::agent;
 pub use identity::Signer;
+pub use nodes::{NodeIpamOptions, NodeLifecycleOptions};
 pub use options::{ControllerOptions, FLAGS};

@@ -7,7 +7,8 @@ use std::time::Duration;
 use kstore_agent_machinery::flags::{BOOL, FILE, Flag, duration, optional, parsed};
 use kstore_pki::{Pair, SigningKey};
 
-use crate::{AutoscalerOptions, Signer};
+use crate::nodes::check_cloud_provider;
+use crate::{AutoscalerOptions, NodeIpamOptions, NodeLifecycleOptions, Signer};
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
@@ -40,8 +41,18 @@ pub struct ControllerOptions {
     pub signing_duration: Duration,
 
     // Nodes.
-    /// How many finished pods may stay in the cluster.
-    pub finished_pods_most: usize,
+    /// How many finished pods may stay in the cluster; all of them if it is zero or less.
+    pub finished_pods_most: i64,
+    /// Grace periods and eviction rates.
+    pub node_lifecycle: NodeLifecycleOptions,
+    /// The ranges of pod addresses.
+    pub node_ipam: NodeIpamOptions,
+
+    // Network.
+    /// How many pods an EndpointSlice may hold.
+    pub endpoints_per_slice: usize,
+    /// How many addresses of an Endpoints subset are mirrored.
+    pub mirrored_per_subset: usize,
 }
 
 impl Default for ControllerOptions {
@@ -61,6 +72,11 @@ impl Default for ControllerOptions {
             signing_duration: YEAR,
             // Nodes.
             finished_pods_most: 12_500,
+            node_lifecycle: NodeLifecycleOptions::default(),
+            node_ipam: NodeIpamOptions::default(),
+            // Network.
+            endpoints_per_slice: 100,
+            mirrored_per_subset: 1000,
         }
     }
 }
@@ -174,6 +190,102 @@ pub const FLAGS: &[Flag<ControllerOptions>] = &[
     signing_flag!("kube-apiserver-client-key", Some(Signer::ApiServerClient), key),
     signing_flag!("legacy-unknown-cert", Some(Signer::LegacyUnknown), certificate),
     signing_flag!("legacy-unknown-key", Some(Signer::LegacyUnknown), key),
+    Flag {
+        name: "node-monitor-period",
+        value: "DURATION",
+        help: "how often nodes that are not ready are checked (5s)",
+        set: |options, text| duration(&mut options.node_lifecycle.monitor_period, text),
+    },
+    Flag {
+        name: "node-monitor-grace-period",
+        value: "DURATION",
+        help: "how long a node may be silent (50s)",
+        set: |options, text| duration(&mut options.node_lifecycle.grace_period, text),
+    },
+    Flag {
+        name: "node-startup-grace-period",
+        value: "DURATION",
+        help: "the same before its first status (1m)",
+        set: |options, text| duration(&mut options.node_lifecycle.startup_grace_period, text),
+    },
+    Flag {
+        name: "node-eviction-rate",
+        value: "RATE",
+        help: "failed nodes evacuated per second and zone (0.1)",
+        set: |options, text| parsed(&mut options.node_lifecycle.eviction_rate, text),
+    },
+    Flag {
+        name: "secondary-node-eviction-rate",
+        value: "RATE",
+        help: "the same in a large unhealthy zone (0.01)",
+        set: |options, text| parsed(&mut options.node_lifecycle.secondary_eviction_rate, text),
+    },
+    Flag {
+        name: "large-cluster-size-threshold",
+        value: "N",
+        help: "a zone with more nodes is large (50)",
+        set: |options, text| parsed(&mut options.node_lifecycle.large_cluster_size, text),
+    },
+    Flag {
+        name: "unhealthy-zone-threshold",
+        value: "SHARE",
+        help: "failed nodes that make a zone unhealthy (0.55)",
+        set: |options, text| parsed(&mut options.node_lifecycle.unhealthy_zone_threshold, text),
+    },
+    Flag {
+        name: "allocate-node-cidrs",
+        value: BOOL,
+        help: "give each node a pod CIDR (false)",
+        set: |options, text| parsed(&mut options.node_ipam.allocate, text),
+    },
+    Flag {
+        name: "cluster-cidr",
+        value: "CIDRS",
+        help: "the range of pod CIDRs, or one for each IP family",
+        set: |options, text| parsed(&mut options.node_ipam.cluster_cidrs, text),
+    },
+    Flag {
+        name: "service-cluster-ip-range",
+        value: "CIDRS",
+        help: "the ranges of services, which no node gets",
+        set: |options, text| parsed(&mut options.node_ipam.service_cidrs, text),
+    },
+    Flag {
+        name: "node-cidr-mask-size",
+        value: "N",
+        help: "the prefix length of pod CIDRs in a single stack",
+        set: |options, text| optional(&mut options.node_ipam.mask_size, text),
+    },
+    Flag {
+        name: "node-cidr-mask-size-ipv4",
+        value: "N",
+        help: "the same for IPv4 (24)",
+        set: |options, text| optional(&mut options.node_ipam.mask_size_ipv4, text),
+    },
+    Flag {
+        name: "node-cidr-mask-size-ipv6",
+        value: "N",
+        help: "the same for IPv6 (64)",
+        set: |options, text| optional(&mut options.node_ipam.mask_size_ipv6, text),
+    },
+    Flag {
+        name: "max-endpoints-per-slice",
+        value: "N",
+        help: "pods in one EndpointSlice (100)",
+        set: |options, text| parsed(&mut options.endpoints_per_slice, text),
+    },
+    Flag {
+        name: "mirroring-max-endpoints-per-subset",
+        value: "N",
+        help: "mirrored addresses of an Endpoints subset (1000)",
+        set: |options, text| parsed(&mut options.mirrored_per_subset, text),
+    },
+    Flag {
+        name: "cloud-provider",
+        value: "NAME",
+        help: "empty or external: cloud controllers never run here",
+        set: |_, text| check_cloud_provider(text),
+    },
     Flag {
         name: "terminated-pod-gc-threshold",
         value: "N",

@@ -1,307 +1,204 @@
-//! Watches over nodes: those that fall silent, those that say they are unwell, and the pods on
-//! them.
+//! Monitors the heartbeats of nodes, and taints nodes by their conditions.
 //!
 //! ```text
-//!   no lease renewal for 40 s ──► conditions Unknown ──► taint unreachable ──► its pods not ready
-//!   Ready=False               ─────────────────────────► taint not-ready   ──► its pods not ready
-//!   taint NoExecute ──► pods that do not tolerate it (any longer) are deleted
+//!   no heartbeat for the grace period ──► conditions Unknown ──► pods not ready
+//!   conditions, spec.unschedulable ──► NoSchedule taints, at once
+//!   Ready is False or Unknown ──► NoExecute taint, at the rate of the zone ──► taint eviction
 //! ```
 //!
-//! The age of a lease is told by our clock: clocks of nodes are expected to be right to a few
-//! seconds, as certificates expect it too.
+//! There is no pass over all nodes: a ready node has a timer that each heartbeat moves, and only the others are checked
+//! every monitor period.
+//!
+//! Invariant: a heartbeat counts from when this process saw it, so the clocks of nodes do not matter.
 
-use std::collections::BTreeSet;
+mod writes;
+mod zones;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
-use kstore_agent_machinery::Controller;
-use kstore_agent_machinery::action::{Action, Decision, Next, Part, PatchKind, Step, Target};
+use jiff::Timestamp;
+use kstore_agent_machinery::action::{Action, Decision, Next, Step};
 use kstore_agent_machinery::objects::lookup::PODS_BY_NODE;
-use kstore_agent_machinery::objects::nodes::tolerates;
-use kstore_agent_machinery::objects::pods;
+use kstore_agent_machinery::objects::{nodes, pods};
 use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
 use kstore_agent_machinery::world::{Change, World};
-use kstore_kubernetes_types::core::{Node, NodeCondition, Pod, PodCondition, Taint};
-use kstore_kubernetes_types::meta::Time;
-use serde_json::json;
+use kstore_agent_machinery::{Controller, Keys, Logic};
+use kstore_kubernetes_types::core::Node;
 
-const LEASES: &str = "kube-node-lease";
-const NAME: &str = "node-controller";
-const EVICTION: &str = "taint-eviction-controller";
+use super::{after, readiness};
+use zones::Zones;
 
-/// How long a node may be silent.
-const GRACE: SignedDuration = SignedDuration::from_secs(40);
+const SOURCE: &str = "node-controller";
 
-/// How often nodes are looked at.
-const LOOK: Duration = Duration::from_secs(5);
+/// When nodes count as unreachable, and how fast their pods are evicted.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeLifecycleOptions {
+    /// How often nodes that are not ready are checked.
+    pub monitor_period: Duration,
+    /// How long a node may go without a heartbeat.
+    pub grace_period: Duration,
+    /// The same for a node that has never posted its status.
+    pub startup_grace_period: Duration,
+    /// Nodes per second and zone that get a NoExecute taint.
+    pub eviction_rate: f64,
+    /// The same in a large zone that is unhealthy.
+    pub secondary_eviction_rate: f64,
+    /// An unhealthy zone of at most this many nodes evicts nothing.
+    pub large_cluster_size: u32,
+    /// The share of nodes that are not ready from which a zone is unhealthy.
+    pub unhealthy_zone_threshold: f64,
+}
 
-pub(crate) fn controller() -> Controller {
-    Controller::new(NAME, node_keys, decide_node)
+impl Default for NodeLifecycleOptions {
+    fn default() -> Self {
+        Self {
+            monitor_period: Duration::from_secs(5),
+            grace_period: Duration::from_secs(50),
+            startup_grace_period: Duration::from_secs(60),
+            eviction_rate: 0.1,
+            secondary_eviction_rate: 0.01,
+            large_cluster_size: 50,
+            unhealthy_zone_threshold: 0.55,
+        }
+    }
+}
+
+pub(super) fn controller(options: NodeLifecycleOptions) -> Controller {
+    let logic = NodeLifecycle { options, health: BTreeMap::new(), zones: Zones::default() };
+    Controller::with_state("node-lifecycle-controller", logic)
         .watching(&[Kind::Node, Kind::Lease])
         .indexing(&PODS_BY_NODE)
         .writers(16)
 }
 
-pub(crate) fn taint_eviction() -> Controller {
-    Controller::new(EVICTION, pod_keys, decide_pod)
-        .watching(&[Kind::Node])
-        .indexing(&PODS_BY_NODE)
-        .writers(16)
+struct NodeLifecycle {
+    options: NodeLifecycleOptions,
+    health: BTreeMap<Key, Health>,
+    zones: Zones,
 }
 
-fn node_keys(_: &World, change: &Change, out: &mut BTreeSet<Key>) {
-    if let Change::Object { new: Some(Object::Node(node)), .. } = change {
-        out.insert(node.key());
-    }
+/// What has been observed of one node.
+struct Health {
+    node: Arc<Node>,
+    lease_renewed: Option<Timestamp>,
+    /// When the last heartbeat was seen, by our clock.
+    heard: Timestamp,
+    eviction: Eviction,
 }
 
-fn decide_node(world: &World, key: &Key, now: Timestamp) -> Decision {
-    let Some(node) = world.tables.nodes.find(key).filter(|node| !node.is_deleting()) else {
-        return Decision::nothing();
-    };
-    let next = Next::After(LOOK);
-    if is_silent(world, node, now)
-        && let Some(write) = unknown_conditions(node, now)
-    {
-        return Decision { steps: vec![Step::One(write)], next: Next::After(Duration::ZERO) };
-    }
-    let mut steps = Vec::new();
-    steps.extend(taint_write(node, now).map(Step::One));
-    if ready(node) != "True" {
-        let stale = world.pods_on_node(node.name()).filter(|pod| pods::is_ready(pod));
-        let writes: Vec<Action> = stale.map(|pod| not_ready(pod, now)).collect();
-        if !writes.is_empty() {
-            let message = "Node is not ready".to_owned();
-            let about = world.pods_on_node(node.name()).filter(|pod| pods::is_ready(pod));
-            let events = about.map(|pod| {
-                Step::One(Action::warning(&**pod, NAME, "NodeNotReady", message.clone()))
-            });
-            let events: Vec<Step> = events.collect();
-            steps.push(Step::Batch(writes));
-            steps.extend(events);
+/// How far a node is on its way to a NoExecute taint.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Eviction {
+    NotNeeded,
+    /// It waits for its zone, and at least until this time, so that nodes which fail together are counted together.
+    Waiting(Timestamp),
+    Admitted,
+}
+
+impl Logic for NodeLifecycle {
+    fn keys(&mut self, _: &World, change: &Change, out: &mut Keys) {
+        if let Change::Object { new: Some(Object::Node(node)), .. } = change {
+            self.zones.add(node);
         }
-    }
-    Decision { steps, next }
-}
-
-fn condition<'a>(node: &'a Node, name: &str) -> Option<&'a NodeCondition> {
-    let conditions = node.status.as_ref()?.conditions.as_deref()?;
-    conditions.iter().find(|condition| condition.type_ == name)
-}
-
-fn ready(node: &Node) -> &str {
-    condition(node, "Ready").map_or("Unknown", |condition| condition.status.as_str())
-}
-
-fn is_silent(world: &World, node: &Node, now: Timestamp) -> bool {
-    let lease = world.tables.leases.named(LEASES, node.name());
-    let renewed = lease.and_then(|lease| lease.spec.as_ref()?.renew_time.as_ref().map(|t| t.0));
-    let beat = condition(node, "Ready").and_then(|c| c.last_heartbeat_time.as_ref().map(|t| t.0));
-    let last = renewed.into_iter().chain(beat).chain(pods::created(node)).max();
-    last.is_none_or(|last| now.duration_since(last) > GRACE)
-}
-
-const CONDITIONS: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
-
-fn unknown_conditions(node: &Node, now: Timestamp) -> Option<Action> {
-    let mut conditions = Vec::new();
-    for name in CONDITIONS {
-        let known = condition(node, name);
-        if known.is_some_and(|known| known.status == "Unknown") {
-            continue;
+        if let Change::Object { old: Some(Object::Node(node)), .. } = change {
+            self.zones.remove(node);
         }
-        let (reason, message) = match known {
-            Some(_) => ("NodeStatusUnknown", "Kubelet stopped posting node status."),
-            None => ("NodeStatusNeverUpdated", "Kubelet never posted node status."),
-        };
-        conditions.push(NodeCondition {
-            type_: name.to_owned(),
-            status: "Unknown".to_owned(),
-            reason: Some(reason.to_owned()),
-            message: Some(message.to_owned()),
-            last_heartbeat_time: known
-                .and_then(|known| known.last_heartbeat_time.clone())
-                .or_else(|| node.metadata.creation_timestamp.clone()),
-            last_transition_time: Some(Time(now)),
-            ..NodeCondition::default()
+        out.extend(match change.either() {
+            Some(Object::Node(node)) => Some(node.key()),
+            Some(Object::Lease(lease)) => Some(Key::new("", lease.name())),
+            _ => None,
         });
     }
-    if conditions.is_empty() {
-        return None;
-    }
-    Some(Action::Patch {
-        target: Target::of(node),
-        part: Part::Status,
-        kind: PatchKind::Strategic,
-        body: json!({"metadata": {"resourceVersion": node.metadata.resource_version},
-                     "status": {"conditions": conditions}}),
-    })
-}
 
-const NOT_READY: &str = "node.kubernetes.io/not-ready";
-const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
-
-/// Taints (key and effect) that this controller puts on nodes and takes off.
-const OURS: [(&str, &str); 9] = [
-    (NOT_READY, "NoSchedule"),
-    (NOT_READY, "NoExecute"),
-    (UNREACHABLE, "NoSchedule"),
-    (UNREACHABLE, "NoExecute"),
-    ("node.kubernetes.io/unschedulable", "NoSchedule"),
-    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
-    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
-    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
-    ("node.kubernetes.io/network-unavailable", "NoSchedule"),
-];
-
-fn is_due(node: &Node, key: &str) -> bool {
-    let holds = |name: &str| condition(node, name).is_some_and(|c| c.status == "True");
-    match key {
-        NOT_READY => ready(node) == "False",
-        UNREACHABLE => ready(node) == "Unknown",
-        "node.kubernetes.io/unschedulable" => {
-            node.spec.as_ref().and_then(|spec| spec.unschedulable) == Some(true)
-        }
-        "node.kubernetes.io/memory-pressure" => holds("MemoryPressure"),
-        "node.kubernetes.io/disk-pressure" => holds("DiskPressure"),
-        "node.kubernetes.io/pid-pressure" => holds("PIDPressure"),
-        "node.kubernetes.io/network-unavailable" => holds("NetworkUnavailable"),
-        _ => false,
-    }
-}
-
-fn taints(node: &Node) -> &[Taint] {
-    node.spec.as_ref().and_then(|spec| spec.taints.as_deref()).unwrap_or_default()
-}
-
-fn taint_write(node: &Node, now: Timestamp) -> Option<Action> {
-    let before = taints(node);
-    let is_ours = |taint: &Taint| OURS.contains(&(taint.key.as_str(), taint.effect.as_str()));
-    let mut after: Vec<Taint> = before
-        .iter()
-        .filter(|taint| !is_ours(taint) || is_due(node, &taint.key))
-        .cloned()
-        .collect();
-    for (key, effect) in OURS.into_iter().filter(|(key, _)| is_due(node, key)) {
-        if !after.iter().any(|taint| taint.key == key && taint.effect == effect) {
-            after.push(Taint {
-                key: key.to_owned(),
-                effect: effect.to_owned(),
-                time_added: Some(Time(now)),
-                value: None,
-                ..Taint::default()
-            });
-        }
-    }
-    if after == before {
-        return None;
-    }
-    let taints = if after.is_empty() { json!(null) } else { json!(after) };
-    Some(Action::Patch {
-        target: Target::of(node),
-        part: Part::Whole,
-        kind: PatchKind::Merge,
-        body: json!({"metadata": {"resourceVersion": node.metadata.resource_version},
-                     "spec": {"taints": taints}}),
-    })
-}
-
-fn pod_condition(pod: &Pod, condition: &PodCondition) -> Action {
-    Action::Patch {
-        target: Target::of(pod),
-        part: Part::Status,
-        kind: PatchKind::Strategic,
-        body: json!({"metadata": {"uid": pod.uid()}, "status": {"conditions": [condition]}}),
-    }
-}
-
-/// Nobody knows how a pod is whose node is silent: it must not get any requests.
-fn not_ready(pod: &Pod, now: Timestamp) -> Action {
-    let condition = PodCondition {
-        type_: "Ready".to_owned(),
-        status: "False".to_owned(),
-        last_transition_time: Some(Time(now)),
-        observed_generation: pod.metadata.generation,
-        ..PodCondition::default()
-    };
-    pod_condition(pod, &condition)
-}
-
-fn pod_keys(world: &World, change: &Change, out: &mut BTreeSet<Key>) {
-    match change {
-        Change::Object { new: Some(Object::Pod(pod)), .. } => {
-            let node = pods::node(pod).and_then(|node| world.tables.nodes.named("", node));
-            if node.is_some_and(|node| evicts(node).next().is_some()) {
-                out.insert(pod.key());
+    fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
+        let (node, reason, text) = match (world.tables.nodes.find(key), self.health.remove(key)) {
+            (None, None) => return Decision::nothing(),
+            (Some(node), Some(mut health)) if node.uid() == health.node.uid() => {
+                health.observe(world, node, now);
+                let decision = self.check(world, &mut health, now);
+                self.health.insert(key.clone(), health);
+                return decision;
             }
-        }
-        Change::Object { old, new: Some(Object::Node(node)) } => {
-            let same = matches!(old, Some(Object::Node(old)) if taints(old) == taints(node));
-            if !same && evicts(node).next().is_some() {
-                out.extend(world.pods_on_node(node.name()).map(|pod| pod.key()));
+            (_, Some(gone)) => (gone.node, "RemovingNode", format!("Removing Node {key} from")),
+            (Some(node), None) => {
+                self.health.insert(key.clone(), Health::new(node, now));
+                (Arc::clone(node), "RegisteredNode", format!("Registered Node {key} in"))
             }
-        }
-        _ => {}
+        };
+        let message = format!("Node {key} event: {text} Controller");
+        Decision::one(Action::event(&*node, SOURCE, reason, message))
+            .then(Next::After(Duration::ZERO))
     }
 }
 
-fn evicts(node: &Node) -> impl Iterator<Item = &Taint> {
-    taints(node).iter().filter(|taint| taint.effect == "NoExecute")
-}
-
-fn decide_pod(world: &World, key: &Key, now: Timestamp) -> Decision {
-    let Some(pod) = world.tables.pods.find(key).filter(|pod| !pod.is_deleting()) else {
-        return Decision::nothing();
-    };
-    let node = pods::node(pod).and_then(|node| world.tables.nodes.named("", node));
-    let Some(node) = node else { return Decision::nothing() };
-    let Some(at) = evicts(node).filter_map(|taint| deadline(pod, taint, now)).min() else {
-        return Decision::nothing();
-    };
-    if at > now {
-        let wait = Duration::try_from(at.duration_since(now)).unwrap_or(Duration::ZERO);
-        return Decision { steps: Vec::new(), next: Next::After(wait) };
-    }
-    let message = format!("Marking for deletion Pod {key}");
-    let condition = PodCondition {
-        type_: "DisruptionTarget".to_owned(),
-        status: "True".to_owned(),
-        reason: Some("DeletionByTaintManager".to_owned()),
-        message: Some("Taint manager: deleting due to NoExecute taint".to_owned()),
-        last_transition_time: Some(Time(now)),
-        observed_generation: pod.metadata.generation,
-        ..PodCondition::default()
-    };
-    Decision::all(vec![
-        Action::event(&**pod, EVICTION, "TaintManagerEviction", message),
-        pod_condition(pod, &condition),
-        Action::delete(&**pod),
-    ])
-}
-
-/// Until when a pod stands a taint; `None`: for ever.
-fn deadline(pod: &Pod, taint: &Taint, now: Timestamp) -> Option<Timestamp> {
-    let tolerations = pod.spec.as_ref().and_then(|spec| spec.tolerations.as_deref());
-    let mut shortest = i64::MAX;
-    let mut tolerated = false;
-    for toleration in tolerations.unwrap_or_default() {
-        if !tolerates(toleration, taint) {
-            continue;
+impl NodeLifecycle {
+    fn check(&mut self, world: &World, health: &mut Health, now: Timestamp) -> Decision {
+        let node = &*health.node;
+        let ready = readiness(node);
+        let grace = ready.map_or(self.options.startup_grace_period, |_| self.options.grace_period);
+        let deadline = after(health.heard, grace);
+        let is_silent = now >= deadline;
+        if is_silent && ready != Some("Unknown") {
+            return Decision::one(writes::unknown_conditions(node, now));
         }
-        tolerated = true;
-        if let Some(seconds) = toleration.toleration_seconds {
-            shortest = shortest.min(seconds.max(0));
+        health.eviction = self.advance(health.eviction, node, now);
+        let mut actions = Vec::from_iter(writes::taints_and_labels(node, health.eviction, now));
+        if is_silent {
+            actions.extend(
+                world.pods_on_node(node.name()).filter_map(|pod| writes::pod_not_ready(pod, now)),
+            );
+        }
+        let next = match ready {
+            Some("True") => Next::at(deadline, now),
+            _ => Next::After(self.options.monitor_period),
+        };
+        Decision {
+            steps: Vec::from_iter((!actions.is_empty()).then_some(Step::Each(actions))),
+            next,
         }
     }
-    match shortest {
-        _ if !tolerated => Some(now),
-        i64::MAX => None,
-        seconds => {
-            let since = taint.time_added.as_ref().map_or(now, |time| time.0);
-            since.saturating_add(SignedDuration::from_secs(seconds)).ok()
+
+    fn advance(&mut self, eviction: Eviction, node: &Node, now: Timestamp) -> Eviction {
+        if !matches!(readiness(node), Some("False" | "Unknown")) {
+            return Eviction::NotNeeded;
+        }
+        if self.zones.are_fully_disrupted() {
+            self.zones.postpone(node, now);
+            return Eviction::NotNeeded;
+        }
+        match eviction {
+            _ if nodes::taints(node).iter().any(writes::is_eviction_taint) => Eviction::Admitted,
+            Eviction::NotNeeded => Eviction::Waiting(after(now, self.options.monitor_period / 2)),
+            Eviction::Waiting(until)
+                if now >= until && self.zones.admit(node, &self.options, now) =>
+            {
+                Eviction::Admitted
+            }
+            unchanged => unchanged,
         }
     }
 }
 
-#[cfg(test)]
-mod tests;
+impl Health {
+    fn new(node: &Arc<Node>, now: Timestamp) -> Self {
+        let heard = pods::created(&**node).filter(|_| readiness(node).is_none()).unwrap_or(now);
+        Self { node: Arc::clone(node), lease_renewed: None, heard, eviction: Eviction::NotNeeded }
+    }
+
+    fn observe(&mut self, world: &World, node: &Arc<Node>, now: Timestamp) {
+        let lease = world.tables.leases.named("kube-node-lease", node.name());
+        let renewed = lease.and_then(|lease| Some(lease.spec.as_ref()?.renew_time.as_ref()?.0));
+        let heartbeat =
+            |node| nodes::condition(node, "Ready").map(|ready| &ready.last_heartbeat_time);
+        // Unknown is written by this controller, never by a kubelet.
+        let has_posted =
+            readiness(node) != Some("Unknown") && heartbeat(node) != heartbeat(&self.node);
+        if has_posted || renewed.is_some() && renewed != self.lease_renewed {
+            self.heard = now;
+        }
+        self.lease_renewed = renewed;
+        self.node = Arc::clone(node);
+    }
+}

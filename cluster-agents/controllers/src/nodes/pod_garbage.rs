@@ -1,135 +1,179 @@
-//! Clears pods away that nobody else will: those of nodes that are gone, those that were deleted
-//! before they had a node, and the oldest finished ones when there are too many.
+//! Force-deletes the pods that no kubelet will remove: those of deleted nodes, terminating ones that have no node or one
+//! that is out of service, and finished ones beyond a threshold.
+//!
+//! A key names a pod, or (without a namespace) a node, or (empty) all finished pods.
+//!
+//! Invariant: a pod has a terminal phase before it is deleted, so that its owner can count it.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
-use kstore_agent_machinery::Controller;
-use kstore_agent_machinery::action::{
-    Action, Decision, Deletion, Next, Part, PatchKind, Step, Target,
-};
+use jiff::Timestamp;
+use kstore_agent_machinery::action::{Action, Decision, Deletion, Next, Part, Step, Task};
 use kstore_agent_machinery::objects::lookup::PODS_BY_NODE;
-use kstore_agent_machinery::objects::pods;
+use kstore_agent_machinery::objects::{nodes, pods};
+use kstore_agent_machinery::rest::{self, Failure, FailureKind};
+use kstore_agent_machinery::world::index::Index;
 use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
 use kstore_agent_machinery::world::{Change, World};
-use kstore_kubernetes_types::core::{Pod, PodCondition};
-use kstore_kubernetes_types::meta::Time;
-use serde_json::json;
+use kstore_agent_machinery::{Controller, Keys, Logic};
+use kstore_kubernetes_client::Client;
+use kstore_kubernetes_types::core::{Node, Pod};
+use serde_json::{Value, json};
 
-/// A node may be so new that only its pods are known yet.
-const QUARANTINE: SignedDuration = SignedDuration::from_secs(40);
+use super::{after, disruption_target, readiness};
 
-/// Pods that are deleted by one decision.
-const AT_ONCE: usize = 100;
+/// How long a node must be missing before its pods are deleted.
+const QUARANTINE: Duration = Duration::from_secs(40);
 
-/// `most` finished pods may stay.
-pub(crate) fn controller(most: usize) -> Controller {
-    Controller::new(
-        "pod-garbage-collector",
-        move |world, change, out| keys(most, world, change, out),
-        move |world, key, now| {
-            if *key == finished() { too_many(most, world) } else { decide(world, key, now) }
-        },
-    )
-    .watching(&[Kind::Node])
-    .indexing(&PODS_BY_NODE)
-    .writers(10)
-}
+/// The least time between two passes over the finished pods, and the time that finalizers of an unscheduled pod get.
+const PERIOD: Duration = Duration::from_secs(20);
 
-/// The key under which all finished pods are looked at together; no pod has an empty name.
-fn finished() -> Key {
-    Key::new("", "")
-}
+static FINISHED: Index<Pod> = Index {
+    name: "finished pods",
+    kind: Kind::Pod,
+    entries: |pod| Vec::from_iter(pods::is_finished(pod).then(String::new)),
+};
 
-fn keys(most: usize, world: &World, change: &Change, out: &mut BTreeSet<Key>) {
-    match change {
-        Change::Object { new: Some(Object::Pod(pod)), .. } => {
-            let lost =
-                pods::node(pod).is_some_and(|node| world.tables.nodes.named("", node).is_none());
-            if lost || pod.is_deleting() && pods::node(pod).is_none() {
-                out.insert(pod.key());
-            }
-            // Counting is worth it only when there can be too many.
-            if pods::is_finished(pod) && world.tables.pods.len() > most {
-                out.insert(finished());
-            }
-        }
-        Change::Object { old: Some(Object::Node(node)), new: None } => {
-            out.extend(world.pods_on_node(node.name()).map(|pod| pod.key()));
-        }
-        _ => {}
-    }
-}
-
-fn decide(world: &World, key: &Key, now: Timestamp) -> Decision {
-    let Some(pod) = world.tables.pods.find(key) else { return Decision::nothing() };
-    if pod.metadata.deletion_grace_period_seconds == Some(0) {
-        // It has been done; finalizers hold it.
-        return Decision::nothing();
-    }
-    match pods::node(pod) {
-        None if pod.is_deleting() => Decision::all(vec![fail(pod, None), delete_at_once(pod)]),
-        Some(node) if world.tables.nodes.named("", node).is_none() => lost(pod, now),
-        _ => Decision::nothing(),
-    }
-}
-
-fn lost(pod: &Pod, now: Timestamp) -> Decision {
-    let bound = pods::condition(pod, "PodScheduled")
-        .and_then(|condition| condition.last_transition_time.as_ref().map(|time| time.0))
-        .or_else(|| pods::created(pod));
-    let age = bound.map_or(QUARANTINE, |bound| now.duration_since(bound));
-    if age < QUARANTINE {
-        let wait = Duration::try_from(QUARANTINE - age).unwrap_or(Duration::ZERO);
-        return Decision { steps: Vec::new(), next: Next::After(wait) };
-    }
-    let condition = PodCondition {
-        type_: "DisruptionTarget".to_owned(),
-        status: "True".to_owned(),
-        reason: Some("DeletionByPodGC".to_owned()),
-        message: Some("PodGC: node no longer exists".to_owned()),
-        last_transition_time: Some(Time(now)),
-        observed_generation: pod.metadata.generation,
-        ..PodCondition::default()
+/// A `threshold` of zero or less keeps all finished pods.
+pub(super) fn controller(threshold: i64) -> Controller {
+    let logic = PodGarbage {
+        threshold: threshold.try_into().ok().filter(|most| *most > 0).unwrap_or(usize::MAX),
+        next_pass: Timestamp::MIN,
+        quarantine_ends: BTreeMap::new(),
     };
-    Decision::all(vec![fail(pod, Some(condition)), delete_at_once(pod)])
+    Controller::with_state("pod-garbage-collector", logic)
+        .watching(&[Kind::Node])
+        .indexing(&PODS_BY_NODE)
+        .indexing(&FINISHED)
 }
 
-/// A pod that goes like this has failed, unless it had ended before.
-fn fail(pod: &Pod, condition: Option<PodCondition>) -> Action {
-    let phase = if pods::is_finished(pod) { pods::phase(pod) } else { "Failed" };
-    let mut status = json!({"phase": phase});
+struct PodGarbage {
+    threshold: usize,
+    next_pass: Timestamp,
+    /// By the key of a missing node that has pods.
+    quarantine_ends: BTreeMap<Key, Timestamp>,
+}
+
+impl Logic for PodGarbage {
+    fn keys(&mut self, world: &World, change: &Change, out: &mut Keys) {
+        let node = match change.either() {
+            Some(Object::Pod(pod)) => {
+                if pods::is_finished(pod) && world.count(&FINISHED, "") > self.threshold {
+                    out.insert(Key::default());
+                }
+                let Some(node) = pods::node(pod) else {
+                    out.extend(pod.is_deleting().then(|| pod.key()));
+                    return;
+                };
+                Key::new("", node)
+            }
+            Some(Object::Node(node)) => {
+                self.quarantine_ends.remove(&node.key());
+                node.key()
+            }
+            _ => return,
+        };
+        if world.tables.nodes.find(&node).is_none_or(|node| is_out_of_service(node)) {
+            out.insert(node);
+        }
+    }
+
+    fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
+        if key.name.is_empty() {
+            return self.finished_pods(world, now);
+        }
+        if !key.namespace.is_empty() {
+            return unscheduled_pod(world, key, now).unwrap_or_else(Decision::nothing);
+        }
+        match world.tables.nodes.find(key) {
+            None => self.orphaned_pods(world, key, now),
+            Some(node) if is_out_of_service(node) => {
+                let terminating = world.pods_on_node(&key.name).filter(|pod| pod.is_deleting());
+                each(terminating.filter_map(|pod| fail_or_delete(pod, None)).collect())
+            }
+            Some(_) => Decision::nothing(),
+        }
+    }
+}
+
+impl PodGarbage {
+    /// Deletes the finished pods beyond the threshold: evicted ones first, then the oldest.
+    fn finished_pods(&mut self, world: &World, now: Timestamp) -> Decision {
+        if now < self.next_pass {
+            return Decision::nothing().then(Next::at(self.next_pass, now));
+        }
+        self.next_pass = after(now, PERIOD);
+        let mut finished: Vec<&Pod> = world.indexed(&FINISHED, "").map(|pod| &**pod).collect();
+        finished.sort_by_key(|pod| (!is_evicted(pod), pods::created(*pod), pod.name()));
+        finished.truncate(finished.len().saturating_sub(self.threshold));
+        each(finished.into_iter().filter_map(|pod| fail_or_delete(pod, None)).collect())
+    }
+
+    fn orphaned_pods(&mut self, world: &World, node: &Key, now: Timestamp) -> Decision {
+        if world.count(&PODS_BY_NODE, &node.name) == 0 {
+            self.quarantine_ends.remove(node);
+            return Decision::nothing();
+        }
+        let end = *self.quarantine_ends.entry(node.clone()).or_insert(after(now, QUARANTINE));
+        if now < end {
+            return Decision::nothing().then(Next::at(end, now));
+        }
+        let writes = world.pods_on_node(&node.name).filter_map(|pod| {
+            let message = "PodGC: node no longer exists";
+            fail_or_delete(pod, Some(disruption_target(pod, "DeletionByPodGC", message, now)))
+        });
+        let mut decision = each(writes.collect());
+        let check = Task::new("require absent", Node::resource().path_of(node), require_absent);
+        decision.steps.insert(0, Action::Run(check).into());
+        decision
+    }
+}
+
+/// Asks the server, because the cache of nodes may lag behind that of pods.
+async fn require_absent(client: Client, path: String) -> Result<(), Failure> {
+    match rest::metadata(&client, &path).await? {
+        None => Ok(()),
+        Some(_) => Err(Failure::conflict(format!("{path} exists"))),
+    }
+}
+
+fn unscheduled_pod(world: &World, key: &Key, now: Timestamp) -> Option<Decision> {
+    let pod = world.tables.pods.find(key).filter(|pod| pods::node(pod).is_none())?;
+    let due = after(pod.metadata.deletion_timestamp.as_ref()?.0, PERIOD);
+    if now < due {
+        return Some(Decision::nothing().then(Next::at(due, now)));
+    }
+    fail_or_delete(pod, None).map(Decision::one)
+}
+
+fn is_out_of_service(node: &Node) -> bool {
+    nodes::taints(node).iter().any(|taint| taint.key == "node.kubernetes.io/out-of-service")
+        && readiness(node) != Some("True")
+}
+
+fn is_evicted(pod: &Pod) -> bool {
+    pods::phase(pod) == "Failed"
+        && pod.status.as_ref().is_some_and(|status| status.reason.as_deref() == Some("Evicted"))
+}
+
+/// The next write that removes a pod; `None` if only finalizers hold it.
+fn fail_or_delete(pod: &Pod, condition: Option<Value>) -> Option<Action> {
+    if pods::is_finished(pod) {
+        let at_once = Deletion { grace_seconds: Some(0), ..Deletion::default() };
+        return (pod.metadata.deletion_grace_period_seconds != Some(0))
+            .then(|| Action::delete_with(pod, at_once));
+    }
+    let mut patch = json!({
+        "metadata": {"resourceVersion": pod.metadata.resource_version},
+        "status": {"phase": "Failed", "observedGeneration": pod.metadata.generation},
+    });
     if let Some(condition) = condition {
-        status["conditions"] = json!([condition]);
+        patch["status"]["conditions"] = json!([condition]);
     }
-    Action::Patch {
-        target: Target::of(pod),
-        part: Part::Status,
-        kind: PatchKind::Strategic,
-        body: json!({"metadata": {"uid": pod.uid()}, "status": status}),
-    }
+    Some(Action::patch(pod, Part::Status, patch).ignoring(FailureKind::NotFound))
 }
 
-fn delete_at_once(pod: &Pod) -> Action {
-    let deletion =
-        Deletion { uid: Some(pod.uid().to_owned()), grace_seconds: Some(0), ..Deletion::default() };
-    Action::Delete { target: Target::of(pod), deletion }
+fn each(actions: Vec<Action>) -> Decision {
+    Decision { steps: vec![Step::Each(actions)], next: Next::Idle }
 }
-
-/// Deletes the oldest finished pods beyond the bound.
-fn too_many(most: usize, world: &World) -> Decision {
-    let ended = world.tables.pods.all().filter(|pod| pods::is_finished(pod) && !pod.is_deleting());
-    let mut ended: Vec<&std::sync::Arc<Pod>> = ended.collect();
-    let surplus = ended.len().saturating_sub(most);
-    if surplus == 0 {
-        return Decision::nothing();
-    }
-    ended.sort_by_key(|pod| (pods::created(&***pod), pod.key()));
-    let doomed = ended.into_iter().take(surplus.min(AT_ONCE));
-    let deletes = doomed.map(|pod| delete_at_once(pod)).collect();
-    Decision { steps: vec![Step::Batch(deletes)], next: Next::After(Duration::ZERO) }
-}
-
-#[cfg(test)]
-mod tests;
