@@ -1,6 +1,6 @@
 //! The agents of a cluster as plain clients of its REST API: this crate puts them together and runs them.
 //!
-//! What they share is in `machinery`; `scheduler`, `controllers` and `hollow` are the agents. Nothing here knows how the
+//! What they share is in `machinery`; `scheduler`, `controllers`, `cloud` and `hollow` are the agents. Nothing here knows how the
 //! server stores anything; any server of the Kubernetes API will do.
 
 mod accounts;
@@ -11,6 +11,7 @@ use kstore_agent_machinery::{Agent, leader};
 pub use accounts::with_service_accounts;
 pub use kstore_agent_machinery::metrics::Metrics;
 pub use kstore_agent_machinery::{Clock, Surroundings, flags, is_in_engine};
+pub use kstore_cloud::{self as cloud, CloudOptions};
 pub use kstore_controllers::{self as controllers, ControllerOptions};
 pub use kstore_hollow::{self as hollow, HollowOptions};
 pub use kstore_scheduler::{self as scheduler, SchedulerOptions};
@@ -35,6 +36,8 @@ pub struct Agents {
     pub scheduler: Option<SchedulerOptions>,
     /// The controller manager.
     pub controllers: Option<ControllerOptions>,
+    /// The cloud controller manager.
+    pub cloud: Option<CloudOptions>,
     /// Hollow nodes.
     pub hollow: Vec<HollowOptions>,
     /// Whether they stand for election.
@@ -85,6 +88,7 @@ fn parts(surroundings: &Surroundings, agents: Agents) -> Result<Vec<Running>, St
     let singletons = [
         agents.scheduler.map(|options| scheduler::agent(&options, &surroundings.metrics)),
         agents.controllers.map(|options| controllers::agent(&options)),
+        agents.cloud.map(|options| cloud::agent(&options, &surroundings.client)),
     ];
     let mut parts: Vec<Running> = Vec::new();
     let mut together = Vec::new();

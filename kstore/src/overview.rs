@@ -11,6 +11,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("apiserver", "the Kubernetes API server alone, on any etcd"),
             ("scheduler", "the scheduler alone"),
             ("controller-manager", "the controllers alone"),
+            ("cloud-controller-manager", "load balancers, zones and routes on one machine"),
             ("hollow", "a node that starts no containers, for tests"),
             ("envtest", "lay out etcd and kube-apiserver for the tests of an operator"),
         ],
@@ -98,7 +99,7 @@ pub(crate) fn text() -> String {
     for (group, rows) in GROUPS {
         text.push_str(&format!("\n{group}\n"));
         for (names, line) in *rows {
-            text.push_str(&format!("  {names:<19} {line}\n"));
+            text.push_str(&format!("  {names:<24} {line}\n"));
         }
     }
     text + TAIL

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use clap::ArgMatches;
 use clap::error::ErrorKind;
 use kstore_cluster_agents::{
-    Agents, Leadership, Surroundings, controllers, hollow, scheduler, with_service_accounts,
+    Agents, Leadership, Surroundings, cloud, controllers, hollow, scheduler, with_service_accounts,
 };
 use kstore_host::Random as _;
 use kstore_host::os::{OsDisk, OsRandom};
@@ -31,17 +31,20 @@ use flags::{PROCESS, Process};
 pub(crate) enum Agent {
     Scheduler,
     ControllerManager,
+    CloudControllerManager,
     Hollow,
 }
 
 impl Agent {
-    pub(super) const ALL: [Self; 3] = [Self::Scheduler, Self::ControllerManager, Self::Hollow];
+    pub(super) const ALL: [Self; 4] =
+        [Self::Scheduler, Self::ControllerManager, Self::CloudControllerManager, Self::Hollow];
 
     /// Its command, and the name of its kubeconfig.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Scheduler => "scheduler",
             Self::ControllerManager => "controller-manager",
+            Self::CloudControllerManager => "cloud-controller-manager",
             Self::Hollow => "hollow",
         }
     }
@@ -58,6 +61,9 @@ impl Agent {
                 "The controllers: they make pods for workloads, endpoints for services, accounts for\n\
                  namespaces, bind volumes, and delete what has lost its owner."
             }
+            Self::CloudControllerManager => {
+                "A cloud on one machine: addresses for load balancers, zones and routes for nodes."
+            }
             Self::Hollow => {
                 "Nodes for tests: pods get as far as Running there, but no container is started."
             }
@@ -68,6 +74,7 @@ impl Agent {
         let own = match self {
             Self::Scheduler => flags::lines(scheduler::FLAGS),
             Self::ControllerManager => flags::lines(controllers::FLAGS),
+            Self::CloudControllerManager => flags::lines(cloud::FLAGS),
             Self::Hollow => flags::lines(hollow::FLAGS),
         };
         [flags::lines(PROCESS), own].concat()
@@ -81,6 +88,9 @@ impl Agent {
             Self::ControllerManager => {
                 agents.controllers = Some(flags::options(controllers::FLAGS, given)?)
             }
+            Self::CloudControllerManager => {
+                agents.cloud = Some(flags::options(cloud::FLAGS, given)?)
+            }
             Self::Hollow => agents.hollow = flags::options(hollow::FLAGS, given)?.nodes(),
         }
         Ok(agents)
@@ -88,6 +98,10 @@ impl Agent {
 
     pub(super) fn help(self) -> String {
         let (name, purpose, flags) = (self.name(), self.purpose(), flags::listed(&self.flags()));
+        let user = match self {
+            Self::CloudControllerManager => "admin".to_owned(),
+            _ => format!("pki/{name}"),
+        };
         format!(
             "usage: kstore {name} --kubeconfig FILE [flags]\n\
              \n\
@@ -96,7 +110,7 @@ impl Agent {
              \n\
              {flags}\n\
              example: beside kstore server --data-dir data --secure-port 6443\n\
-             \x20 kstore {name} --kubeconfig data/pki/{name}.kubeconfig\n"
+             \x20 kstore {name} --kubeconfig data/{user}.kubeconfig\n"
         )
     }
 }
