@@ -39,9 +39,7 @@ pub(crate) fn spawn_linked(surroundings: Surroundings, more_flags: &[String]) ->
             Some(flag) => (flag.set)(&mut options, value),
             None => Err("no such flag".to_owned()),
         };
-        if let Err(why) = set {
-            eprintln!("scenarios: going on without --{name}: {why}");
-        }
+        set.map_err(|why| format!("--{name}: {why}"))?;
     }
     controllers::agent(&options)?;
     let agents = Agents {
