@@ -49,6 +49,8 @@ pub struct Agents {
 pub enum Error {
     /// Their options are wrong.
     Options(String),
+    /// The metrics API of hollow nodes cannot be registered or withdrawn.
+    MetricsApi(String),
     /// The lease of this name is held by somebody else by now, or could not be renewed in time.
     LostLeadership(&'static str),
 }
@@ -56,7 +58,7 @@ pub enum Error {
 impl std::fmt::Display for Error {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Options(why) => f.write_str(why),
+            Self::Options(why) | Self::MetricsApi(why) => f.write_str(why),
             Self::LostLeadership(lease) => write!(f, "lost the lease {lease}"),
         }
     }
@@ -75,8 +77,13 @@ pub fn run(
     until: impl Future<Output = ()> + Send + 'static,
 ) -> Running {
     Box::pin(async move {
+        let serves_metrics = agents.hollow.iter().any(|node| node.serves_metrics);
         let mut parts = parts(&surroundings, agents).map_err(Error::Options)?;
         parts.push(Box::pin(async move {
+            if serves_metrics {
+                let served = hollow::metrics::serve(surroundings, Box::pin(until));
+                return served.await.map_err(Error::MetricsApi);
+            }
             until.await;
             Ok(())
         }));

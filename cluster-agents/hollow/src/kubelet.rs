@@ -101,7 +101,13 @@ impl Logic for Kubelet {
             return Decision::one(rejection);
         }
         let on_host = pod.spec.as_ref().and_then(|spec| spec.host_network) == Some(true);
-        let address = if on_host { options.address } else { pool.give(pod.uid()).into() };
+        // A pod keeps any address that it has: a patch would add to `podIPs`, and the server refuses two of a family.
+        let reported = pod.status.as_ref().and_then(|status| status.pod_ip.as_ref()?.parse().ok());
+        let address = match reported {
+            Some(address) => address,
+            None if on_host => options.address,
+            None => pool.give(pod.uid()).into(),
+        };
         let (update, due) = status::update(pod, &script, options.address, address);
         let due = due.and_then(|second| Timestamp::from_second(second).ok());
         Decision::all(update.into_iter().collect())

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
-use kstore_agent_machinery::flags::{Flag, optional, parsed};
+use kstore_agent_machinery::flags::{BOOL, Flag, optional, parsed};
 use kstore_agent_machinery::objects::quantity;
 
 /// A hollow node as its user describes it.
@@ -26,6 +26,8 @@ pub struct HollowOptions {
     pub labels: BTreeMap<String, String>,
     /// Whether a cloud controller manager initialises it and sets its addresses.
     pub external_cloud: bool,
+    /// Whether its process serves the metrics API.
+    pub serves_metrics: bool,
 }
 
 impl HollowOptions {
@@ -41,6 +43,7 @@ impl HollowOptions {
             pods: 10_000,
             labels: BTreeMap::new(),
             external_cloud: false,
+            serves_metrics: false,
         }
     }
 }
@@ -134,6 +137,12 @@ pub const FLAGS: &[Flag<Fleet>] = &[
         value: "external",
         help: "wait for a cloud controller manager",
         set: set_cloud,
+    },
+    Flag {
+        name: "metrics",
+        value: BOOL,
+        help: "serve metrics.k8s.io; needs an administrator's kubeconfig (false)",
+        set: |fleet, text| parsed(&mut fleet.model.serves_metrics, text),
     },
 ];
 

@@ -140,3 +140,14 @@ fn a_node_renews_its_lease_and_starts_pods_unless_it_is_silent() {
     cluster.fail(None);
     assert_eq!(cluster.status_after(0, "p")["phase"], "Running");
 }
+
+#[test]
+fn a_pod_keeps_its_address_when_its_node_restarts_with_another_network() {
+    let mut cluster = Cluster::new();
+    cluster.create("p", "Always", &[]);
+    let pod_network = ([10, 9, 0, 0].into(), 16);
+    cluster.node =
+        agent(vec![HollowOptions { pod_network, ..HollowOptions::named("n") }]).controllers;
+    cluster.server.patch("Pod", "p", &json!({"metadata": {"labels": {"seen": "again"}}}));
+    assert_eq!(cluster.status_after(0, "p")["podIP"], "10.244.0.1");
+}

@@ -25,10 +25,13 @@ const CUSTOM: &str = "custom.metrics.k8s.io";
 /// How often the update of a scale is repeated after a conflict.
 const CONFLICTS_MOST: usize = 4;
 
+/// Further metrics are unusable. The server accepts thousands, and each costs a request and a value for every pod.
+const METRICS_MOST: usize = 64;
+
 pub(super) struct Measurement {
     pub(super) scale_path: String,
     pub(super) scale: Box<Scale>,
-    /// One for each metric of the spec; none if the scale alone decides.
+    /// One for each metric of the spec, up to the first that is too many; none if the scale alone decides.
     pub(super) readings: Vec<Result<Reading, String>>,
 }
 
@@ -61,8 +64,11 @@ pub(super) async fn measure(
     let bounds = spec.min_replicas.unwrap_or(1).max(1)..=spec.max_replicas;
     if bounds.contains(&scale.spec.replicas) && !scale.status.selector.is_empty() {
         let reader = Reader { client, namespace, pod_selector: escape(&scale.status.selector) };
-        for metric in &spec.metrics {
+        for metric in spec.metrics.iter().take(METRICS_MOST) {
             readings.push(reader.read(Source::of(metric)).await);
+        }
+        if spec.metrics.len() > METRICS_MOST {
+            readings.push(Err(format!("only the first {METRICS_MOST} metrics are read")));
         }
     }
     Ok(Measurement { scale_path, scale: Box::new(scale), readings })

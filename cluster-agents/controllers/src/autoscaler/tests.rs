@@ -132,3 +132,12 @@ fn two_autoscalers_of_the_same_pods_stop_until_one_is_deleted() {
     cluster.server.remove("HorizontalPodAutoscaler", "web-too");
     assert_eq!(cluster.sync(QUEUE, &["80"]), 8);
 }
+
+#[test]
+fn a_thousand_metrics_are_not_all_read() {
+    let mut cluster = Cluster::new(&ten_of_the_queue_each(), &Value::Null);
+    let spec = json!({"spec": {"metrics": vec![ten_of_the_queue_each(); 1000]}});
+    cluster.server.patch("HorizontalPodAutoscaler", "web", &spec);
+    assert_eq!(cluster.sync(QUEUE, &["60"]), 6);
+    assert!(cluster.server.events[0].ends_with("only the first 64 metrics are read"));
+}

@@ -16,6 +16,7 @@ use super::correlator::{Correlator, Series};
 use crate::action::{Note, PatchKind};
 use crate::metrics::Number;
 use crate::rest::{self, Failure, FailureKind, JSON};
+use crate::world::kinds::segment;
 use crate::{Clock, Surroundings};
 
 const LANES: usize = 4;
@@ -87,7 +88,7 @@ async fn write(
                 json!({"count": series.count, "lastTimestamp": Time(now), "message": note.message})
             }
         };
-        let path = format!("{collection}/{}", series.name);
+        let path = format!("{collection}/{}", segment(&series.name));
         match rest::send(client, "PATCH", &path, PatchKind::Strategic.content_type(), &patch).await
         {
             // The event has expired.

@@ -12,6 +12,7 @@ use kstore_kubernetes_types::{
     networking, policy, rbac, resource, storage,
 };
 
+pub(crate) use super::resource::segment;
 pub use super::resource::{Key, Resource, Scope, Watched, controller_reference, version_of};
 use super::table::{Rows, Table};
 

@@ -51,6 +51,14 @@ pub enum Scope {
 const NOT_IN_A_NAME: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b':');
 
+/// A name from any reference as one segment of a path.
+///
+/// Servers decode a path before they split it, so a slash is encoded twice: otherwise the owner `web/proxy/admin` would
+/// lead the garbage collector to a subresource. No object has a name with `/` or `%`, so such a path finds nothing.
+pub(crate) fn segment(name: &str) -> String {
+    utf8_percent_encode(&name.replace('/', "%2F"), NOT_IN_A_NAME).to_string()
+}
+
 /// A resource as the REST paths name it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resource {
@@ -96,14 +104,13 @@ impl Resource {
         };
         match namespace {
             "" => format!("{base}/{}", self.plural),
-            namespace => format!("{base}/namespaces/{namespace}/{}", self.plural),
+            namespace => format!("{base}/namespaces/{}/{}", segment(namespace), self.plural),
         }
     }
 
-    /// The path of one object. An owner reference may name anything, so the name is encoded.
+    /// The path of one object.
     pub fn path_of(&self, key: &Key) -> String {
-        let name = utf8_percent_encode(&key.name, NOT_IN_A_NAME);
-        format!("{}/{name}", self.path(&key.namespace))
+        format!("{}/{}", self.path(&key.namespace), segment(&key.name))
     }
 }
 
@@ -194,9 +201,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_is_no_name_stays_one_segment_of_its_path() {
-        let key = Key::new("a", "b c?/../d");
+    fn a_reference_with_slashes_leads_to_no_subresource() {
+        let key = Key::new("a/secrets?", "b c/proxy");
         let path = kstore_kubernetes_types::core::ConfigMap::resource().path_of(&key);
-        assert_eq!(path, "/api/v1/namespaces/a/configmaps/b%20c%3F%2F..%2Fd");
+        assert_eq!(path, "/api/v1/namespaces/a%252Fsecrets%3F/configmaps/b%20c%252Fproxy");
     }
 }
