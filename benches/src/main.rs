@@ -21,6 +21,7 @@ mod etcd;
 mod load;
 mod process;
 mod rest;
+mod scheduling;
 mod watchers;
 mod wire;
 
@@ -70,6 +71,8 @@ enum Command {
     ListObjects(Rest),
     /// Renews leases of Kubernetes, one for each client.
     RenewLeases(Rest),
+    /// Creates nodes and pending pods, and measures how fast a scheduler binds them.
+    Schedule(scheduling::Plan),
 }
 
 #[derive(Debug, Args)]
@@ -195,6 +198,7 @@ fn main() -> ExitCode {
                     objects(rest::Verb::Renew, rest).await
                 }
                 Command::ListObjects(rest) => objects(rest::Verb::List, rest).await,
+                Command::Schedule(plan) => scheduling::run(plan).await,
             }
         })
     });

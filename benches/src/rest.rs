@@ -329,7 +329,7 @@ impl Target for Objects {
     }
 }
 
-fn config_of(path: &Path) -> Result<Config, String> {
+pub(crate) fn config_of(path: &Path) -> Result<Config, String> {
     let wrong = |why: &dyn std::fmt::Display| format!("read {}: {why}", path.display());
     let text = kstore_host::read_file(&OsDisk, path, 1 << 20).map_err(|error| wrong(&error))?;
     let (file, _) = yaml::parse(&text).map_err(|why| wrong(&why))?;
