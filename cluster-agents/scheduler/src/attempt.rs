@@ -11,7 +11,7 @@ use kstore_agent_machinery::action::{Step, Task};
 use crate::extender::{Advice, Panel};
 use crate::plugin::{Cycle, PreFilter, Rejection};
 use crate::plugins::dynamic_resources;
-use crate::preemption::{Candidate, Finding};
+use crate::preemption::{Candidate, Finding, Wanted};
 use crate::profile::{Instance, PluginId, Profile};
 use crate::rejection::{self, Code};
 use crate::snapshot::{NodeId, NodeInfo, PodInfo};
@@ -303,8 +303,9 @@ impl<'a> Attempt<'a> {
             remarks.extend(outcome.message);
             steps.extend(outcome.steps);
         }
+        let wanted = if self.panel.judges_victims() { Wanted::All } else { Wanted::Best };
         let finding = self.profile.preemption.as_ref().map(|preemption| {
-            preemption.search(&mut self.filters, &self.diagnosis.rejected, cursor)
+            preemption.search(&mut self.filters, &self.diagnosis.rejected, wanted, cursor)
         });
         let (nomination, why_not) = match finding {
             None => (Nomination::Keep, None),

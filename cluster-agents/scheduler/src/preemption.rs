@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use kstore_agent_machinery::objects::{labels, lookup, pods};
 use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::index::Index;
@@ -50,15 +51,44 @@ pub(crate) struct Candidate {
 }
 
 impl Candidate {
-    /// The candidate that does the least harm is chosen.
-    pub(crate) fn harm(&self) -> impl Ord + use<> {
-        let top = self.victims.iter().map(|pod| (pod.priority, Reverse(pod.started))).max();
-        let (highest, start) = top.unzip();
-        // Shifted, so that one more victim never lowers the sum.
-        let sum: u64 =
-            self.victims.iter().map(|pod| u64::from(pod.priority.abs_diff(i32::MIN))).sum();
-        (self.violations, highest, sum, self.victims.len(), start)
+    pub(crate) fn harm(&self) -> Harm {
+        Harm::of(&self.victims, self.violations)
     }
+}
+
+/// The candidate that does the least is chosen. Earlier fields weigh more.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Harm {
+    violations: u64,
+    highest_priority: Option<i32>,
+    /// Counted from the lowest possible one, so that one more victim never lowers the sum.
+    priorities: u64,
+    victims: usize,
+    /// The earliest start among the victims of the highest priority.
+    age: Option<Reverse<Timestamp>>,
+}
+
+impl Harm {
+    fn of(victims: &[Arc<PodInfo>], violations: u64) -> Self {
+        let (highest_priority, age) =
+            victims.iter().map(|pod| (pod.priority, Reverse(pod.started))).max().unzip();
+        let priorities = victims.iter().map(|pod| u64::from(pod.priority.abs_diff(i32::MIN))).sum();
+        Self { violations, highest_priority, priorities, victims: victims.len(), age }
+    }
+
+    /// No preemption on a node does less than that of its least important pod.
+    fn least_on(node: &NodeInfo, by: &PodInfo) -> Option<Self> {
+        let lower = node.pods.iter().filter(|pod| pod.priority < by.priority);
+        lower.map(|pod| Self::of(std::slice::from_ref(pod), 0)).min()
+    }
+}
+
+/// Which candidates a search has to return.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    All,
+    /// Nodes that cannot beat an earlier one count as candidates without a dry run.
+    Best,
 }
 
 pub(crate) enum Finding {
@@ -100,6 +130,7 @@ impl Preemption {
         &self,
         filters: &mut Filters<'_>,
         rejected: &[(NodeId, Rejection)],
+        wanted: Wanted,
         cursor: &mut usize,
     ) -> Finding {
         let cycle = filters.cycle;
@@ -111,18 +142,23 @@ impl Preemption {
         }
         let mut budgets = Budgets { world: cycle.world, by_group: BTreeMap::new() };
         let (mut candidates, mut failures) = (Vec::new(), Vec::new());
-        let mut has_harmless = false;
-        for node in &curable {
+        let mut least: Option<Harm> = None;
+        for (tried, node) in curable.iter().map(|id| cycle.snapshot.node(*id)).enumerate() {
+            let has_enough = tried - failures.len() >= self.enough(curable.len());
+            if has_enough && least.is_some_and(|least| least.violations == 0) {
+                break;
+            }
             *cursor = cursor.wrapping_add(1);
-            match dry_run(filters, &mut budgets, cycle.snapshot.node(*node)) {
+            if wanted == Wanted::Best && least.is_some() && least <= Harm::least_on(node, cycle.pod)
+            {
+                continue;
+            }
+            match dry_run(filters, &mut budgets, node) {
                 Ok(candidate) => {
-                    has_harmless |= candidate.violations == 0;
+                    least = least.into_iter().chain([candidate.harm()]).min();
                     candidates.push(candidate);
                 }
                 Err(rejection) => failures.push(rejection),
-            }
-            if has_harmless && candidates.len() >= self.enough(curable.len()) {
-                break;
             }
         }
         if !candidates.is_empty() {

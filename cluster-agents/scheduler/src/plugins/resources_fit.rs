@@ -41,6 +41,38 @@ impl NodeResourcesFit {
         wanted
     }
 
+    #[inline]
+    fn check_basic(&self, node: &NodeInfo) -> Result<(), Rejection> {
+        let (wanted, has, used) = (self.wanted.basic, node.allocatable.basic, node.requested.basic);
+        let short = std::array::from_fn(|at| wanted[at] > (has[at] - used[at]).max(0));
+        if short == [false; _] {
+            return Ok(());
+        }
+        let is_too_small = (0..PODS).any(|at| wanted[at] > has[at]);
+        let code = if is_too_small { Code::Unresolvable } else { Code::Unschedulable };
+        Err(Rejection { code, reasons: Reasons::Insufficient(short) })
+    }
+
+    #[cold]
+    fn check_all(&self, world: &World, node: &NodeInfo) -> Result<(), Rejection> {
+        let (mut code, mut texts) = match self.check_basic(node) {
+            Ok(()) => (Code::Unschedulable, Vec::new()),
+            Err(basic) => (basic.code, basic.reasons.texts()),
+        };
+        for (name, &amount) in &self.wanted.scalars {
+            let has = node.allocatable.scalar(name);
+            if amount > has - node.requested.scalar(name)
+                && extended::provider(world, name, node).is_none()
+            {
+                texts.push(insufficient(name));
+                if amount > has {
+                    code = Code::Unresolvable;
+                }
+            }
+        }
+        if texts.is_empty() { Ok(()) } else { Err(Rejection { code, reasons: texts.into() }) }
+    }
+
     /// Only extended resources can be ignored.
     fn ignores(&self, resource: &str) -> bool {
         let Some((group, _)) = resource.split_once('/') else { return false };
@@ -80,30 +112,11 @@ impl Plugin for NodeResourcesFit {
 
     #[inline]
     fn filter(&mut self, cycle: &Cycle<'_>, node: &NodeInfo) -> Result<(), Rejection> {
-        let (wanted, has, used) = (&self.wanted, &node.allocatable, &node.requested);
-        let short =
-            std::array::from_fn(|at| wanted.basic[at] > (has.basic[at] - used.basic[at]).max(0));
-        let mut fits = !short.contains(&true);
-        if fits && wanted.scalars.is_empty() {
-            return Ok(());
+        if self.wanted.scalars.is_empty() {
+            self.check_basic(node)
+        } else {
+            self.check_all(cycle.world, node)
         }
-        let mut reasons = Reasons::Insufficient(short);
-        let mut is_too_small = (0..PODS).any(|at| wanted.basic[at] > has.basic[at]);
-        let mut texts = Vec::new();
-        for (name, &amount) in &wanted.scalars {
-            if amount > has.scalar(name) - used.scalar(name)
-                && extended::provider(cycle.world, name, node).is_none()
-            {
-                texts.push(insufficient(name));
-                is_too_small |= amount > has.scalar(name);
-            }
-        }
-        if !texts.is_empty() {
-            texts.extend(reasons.texts());
-            (fits, reasons) = (false, texts.into());
-        }
-        let code = if is_too_small { Code::Unresolvable } else { Code::Unschedulable };
-        if fits { Ok(()) } else { Err(Rejection { code, reasons }) }
     }
 
     fn score(&mut self, cycle: &Cycle<'_>, nodes: &[&NodeInfo]) -> Vec<i64> {

@@ -25,6 +25,10 @@ impl Tag {
         Self(hasher.finish())
     }
 
+    pub(super) fn below(self, bound: usize) -> usize {
+        usize::try_from(self.0 % bound as u64).unwrap_or(0)
+    }
+
     pub(super) fn of_labels(labels: Option<&Labels>) -> impl Iterator<Item = Self> {
         labels.into_iter().flatten().map(Self::of)
     }

@@ -27,9 +27,10 @@ pub(crate) use term::{Role, Term};
 
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
+    /// Shuffled, so that a search reads memory in order and still gets a sample of all zones.
     nodes: Vec<NodeInfo>,
     ids: BTreeMap<String, NodeId>,
-    /// The nodes by a hash of their names, so that each stretch is a sample of all zones.
+    /// The ids of `nodes`, rising.
     order: Vec<NodeId>,
     /// The pods of nodes that are not known yet, or not any more.
     absent: BTreeMap<String, NodeInfo>,
@@ -120,10 +121,7 @@ impl Snapshot {
     /// Adds or updates a node; returns whether plugins can tell a difference.
     pub(crate) fn set_node(&mut self, node: Arc<Node>) -> bool {
         let Some(id) = self.ids.get(node.name()) else {
-            let mut info = self.absent.remove(node.name()).unwrap_or_default();
-            info.set_node(node);
-            self.nodes.push(info);
-            self.link(NodeId(self.nodes.len() - 1));
+            self.add_node(node);
             return true;
         };
         let info = &mut self.nodes[id.0];
@@ -136,25 +134,40 @@ impl Snapshot {
         differs
     }
 
+    /// A hash of its name gives the node a position; the node that had it moves to the end.
+    fn add_node(&mut self, node: Arc<Node>) {
+        let last = NodeId(self.nodes.len());
+        let id = NodeId(Tag::of(node.name()).below(last.0 + 1));
+        let mut info = self.absent.remove(node.name()).unwrap_or_default();
+        info.set_node(node);
+        self.nodes.push(info);
+        self.order.push(last);
+        self.relocate(id, last);
+        self.link(id);
+    }
+
     /// The last node takes the position of the one that goes.
     pub(crate) fn remove_node(&mut self, id: NodeId) {
         let name = self.node(id).name().to_owned();
         let last = NodeId(self.nodes.len() - 1);
         self.unlink(id);
-        if id != last {
-            self.unlink(last);
-            self.nodes.swap(id.0, last.0);
-            self.link(id);
-        }
+        self.relocate(last, id);
+        self.order.pop();
         self.absent.extend(self.nodes.pop().map(|info| (name.clone(), info)));
         self.forget_if_unused(&name);
     }
 
+    /// Swaps a linked node with an unlinked one.
+    fn relocate(&mut self, from: NodeId, to: NodeId) {
+        if from != to {
+            self.unlink(from);
+            self.nodes.swap(from.0, to.0);
+            self.link(to);
+        }
+    }
+
     /// Enters the node at a position into all that refers to positions.
     fn link(&mut self, id: NodeId) {
-        let tag = Tag::of(self.node(id).name());
-        let at = self.order.partition_point(|other| Tag::of(self.node(*other).name()) < tag);
-        self.order.insert(at, id);
         self.generation += 1;
         let info = &mut self.nodes[id.0];
         (info.id, info.generation) = (id, self.generation);
@@ -163,7 +176,6 @@ impl Snapshot {
     }
 
     fn unlink(&mut self, id: NodeId) {
-        self.order.retain(|other| *other != id);
         self.generation += 1;
         let info = &self.nodes[id.0];
         self.ids.remove(info.name());
