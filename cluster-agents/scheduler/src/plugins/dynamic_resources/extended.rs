@@ -15,6 +15,7 @@ use kstore_kubernetes_types::resource::{
     DeviceClass, DeviceRequest, ExactDeviceRequest, ResourceClaim,
 };
 
+use super::allocator::CLAIM_DEVICES_MOST;
 use crate::snapshot::{NodeInfo, PodInfo};
 
 /// Marks such a claim.
@@ -90,7 +91,9 @@ impl Draft {
         // `None` is the shared request.
         let mut uses: Vec<_> = lasting.iter().map(|need| (need.container, Some(need))).collect();
         for init in &mut brief {
-            for lender in lasting.iter().filter(|lender| lender.position > init.position) {
+            // With more lenders than that, the allocator refuses the claim.
+            let lenders = lasting.iter().take(CLAIM_DEVICES_MOST);
+            for lender in lenders.filter(|lender| lender.position > init.position) {
                 uses.extend((init.count > 0).then_some((init.container, Some(lender))));
                 init.count = init.count.saturating_sub(lender.count);
             }

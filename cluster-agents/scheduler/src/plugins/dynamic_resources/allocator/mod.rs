@@ -30,7 +30,7 @@ pub(super) use inventory::SLICES_BY_NODE;
 use selectors::Selectors;
 
 /// The most devices that the API lets a claim have.
-const CLAIM_DEVICES_MOST: usize = 32;
+pub(super) const CLAIM_DEVICES_MOST: usize = 32;
 
 /// Steps of the search and units of CEL's cost for one pod on all nodes; then the attempt ends with an error.
 const BUDGET: u64 = 10_000_000;
