@@ -17,7 +17,6 @@ use crate::rest::{self, Failure, FailureKind};
 use crate::{Clock, Surroundings, action};
 
 const HOLDS_SECONDS: i32 = 15;
-const HOLDS: Duration = Duration::from_secs(15);
 const RENEW: Duration = Duration::from_secs(2);
 const GIVE_UP: Duration = Duration::from_secs(10);
 const NAMESPACE: &str = "kube-system";
@@ -77,7 +76,7 @@ pub async fn acquire(surroundings: &Surroundings, name: &'static str, identity: 
                 };
                 let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref());
                 let free = holder.is_none_or(|holder| holder.is_empty() || holder == identity)
-                    || since.elapsed() > HOLDS;
+                    || since.elapsed() > duration(&lease);
                 if free
                     && let Ok(lease) =
                         write(client, "PUT", &taken(lease.clone(), &identity, clock.now())).await
@@ -132,6 +131,12 @@ impl Held {
     }
 }
 
+/// For how long a lease holds. Its holder says so, and may have been started with a longer time than ours.
+fn duration(lease: &Lease) -> Duration {
+    let seconds = lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds);
+    Duration::from_secs(seconds.unwrap_or(HOLDS_SECONDS).try_into().unwrap_or(0))
+}
+
 fn new_lease(name: &str) -> Lease {
     Lease {
         metadata: ObjectMeta {
@@ -176,4 +181,15 @@ async fn write(client: &Client, method: &str, lease: &Lease) -> Result<Lease, Fa
     let path = if method == "POST" { LEASES.to_owned() } else { format!("{LEASES}/{name}") };
     let text = rest::send(client, method, &path, rest::JSON, &action::value(lease)).await?;
     kstore_kubernetes_types::json::parse(&text).map_err(Failure::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_with_a_longer_lease_is_not_deposed_after_our_15_seconds() {
+        let spec = LeaseSpec { lease_duration_seconds: Some(137), ..LeaseSpec::default() };
+        assert_eq!(duration(&Lease { spec: Some(spec), ..new_lease("x") }).as_secs(), 137);
+    }
 }

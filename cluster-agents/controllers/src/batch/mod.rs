@@ -5,10 +5,9 @@ mod job;
 mod ttl;
 
 use jiff::{SignedDuration, Timestamp};
-use kstore_agent_machinery::action::{Action, Task};
-use kstore_agent_machinery::rest::{self, Failure};
+use kstore_agent_machinery::action::Action;
 use kstore_agent_machinery::world::World;
-use kstore_agent_machinery::world::kinds::{Key, Watched};
+use kstore_agent_machinery::world::kinds::{Key, Kind, Watched};
 use kstore_kubernetes_types::batch::{Job, JobCondition};
 
 use crate::catalogue::Entry;
@@ -53,12 +52,6 @@ impl JobReference<'_> {
 
     /// Fails if the server has the job: it may be missing from the cache because it is new.
     fn require_gone(&self) -> Action {
-        let job = (Job::resource().path_of(&self.key), self.uid.to_owned());
-        Action::Run(Task::new("require gone", job, |client, (path, uid)| async move {
-            if rest::metadata(&client, &path).await?.and_then(|meta| meta.uid) == Some(uid) {
-                return Err(Failure::conflict(format!("{path} is not in the cache yet")));
-            }
-            Ok(())
-        }))
+        Action::require_gone(Kind::Job, &self.key, Some(self.uid))
     }
 }

@@ -18,14 +18,12 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use kstore_agent_machinery::action::{
-    Action, Decision, Deletion, Mood, Next, Note, Part, PatchKind, Propagation, Step, Target, Task,
+    Action, Decision, Deletion, Mood, Next, Note, Part, PatchKind, Propagation, Step, Target,
 };
-use kstore_agent_machinery::rest::{self, Failure};
-use kstore_agent_machinery::world::kinds::{Key, Scope};
+use kstore_agent_machinery::world::kinds::{Key, Resource, Scope};
 use kstore_agent_machinery::world::owners::Item;
 use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
-use kstore_kubernetes_client::Client;
 use kstore_kubernetes_types::core::ObjectReference;
 use kstore_kubernetes_types::meta::OwnerReference;
 use serde_json::json;
@@ -33,7 +31,7 @@ use serde_json::json;
 const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";
 
-/// For how long after the start owners wait for resources that cannot be listed.
+/// For how long owners wait for resources that cannot be listed.
 const LISTING_PATIENCE: SignedDuration = SignedDuration::from_secs(30);
 
 pub(crate) fn controller() -> Controller {
@@ -44,8 +42,8 @@ pub(crate) fn controller() -> Controller {
 
 #[derive(Default)]
 struct Collector {
-    /// The time of its first decision.
-    started: Option<Timestamp>,
+    /// Since when some resource has not been listed.
+    incomplete_since: Option<Timestamp>,
 }
 
 impl Logic for Collector {
@@ -58,9 +56,10 @@ impl Logic for Collector {
     fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
         let uid = key.name.as_str();
         let Some(item) = world.graph.item(uid) else { return Decision::nothing() };
-        let started = *self.started.get_or_insert(now);
+        self.incomplete_since =
+            self.incomplete_since.or(Some(now)).filter(|_| !world.graph.is_complete());
         // An owner must not be released while some of its dependents may still be unlisted.
-        if !world.graph.is_complete() && now.duration_since(started) < LISTING_PATIENCE {
+        if self.incomplete_since.is_some_and(|since| now.duration_since(since) < LISTING_PATIENCE) {
             return Decision::nothing().then(Next::Failed);
         }
         if item.orphans_dependents() {
@@ -82,8 +81,8 @@ enum Standing {
     Solid,
     /// Being deleted, when its dependents have gone.
     Waiting,
-    /// Not in the graph; it would be at this path.
-    Absent(String),
+    /// Not in the graph; it would be at one of these paths.
+    Absent(Vec<String>),
     /// Of a kind that is not served, or not yet.
     Unserved,
     /// Namespaced, and named by a cluster-scoped object, which is therefore never collected.
@@ -101,7 +100,7 @@ fn standing(world: &World, item: &Item, owner: &OwnerReference) -> Standing {
     {
         Some(known) if known.awaits_dependents() => Standing::Waiting,
         Some(_) => Standing::Solid,
-        None => Standing::Absent(resource.path_of(&key)),
+        None => Standing::Absent(owner_paths(resource, owner, &key)),
     }
 }
 
@@ -122,9 +121,10 @@ fn judge(world: &World, uid: &str, item: &Item) -> Decision {
     }
     let mut lost = Vec::new();
     for (owner, standing) in owners().zip(&standings).filter(|(_, it)| **it != Standing::Solid) {
-        if let Standing::Absent(path) = standing {
-            let input = (path.clone(), owner.uid.clone());
-            actions.push(Action::Run(Task::new("require absent", input, require_absent)));
+        if let Standing::Absent(paths) = standing {
+            let checks =
+                paths.iter().map(|path| Action::require_gone_at(path.clone(), Some(&owner.uid)));
+            actions.extend(checks);
         }
         lost.push(owner.uid.as_str());
     }
@@ -136,11 +136,14 @@ fn judge(world: &World, uid: &str, item: &Item) -> Decision {
     Decision::all(actions)
 }
 
-async fn require_absent(client: Client, (path, uid): (String, String)) -> Result<(), Failure> {
-    match rest::metadata(&client, &path).await? {
-        Some(meta) if meta.uid == Some(uid) => Err(Failure::conflict(format!("{path} exists"))),
-        _ => Ok(()),
-    }
+/// The path of an owner in the version that discovery preferred, and in that of the reference. Either may no longer be
+/// served, and is then answered with 404 although the owner exists.
+fn owner_paths(preferred: &Resource, owner: &OwnerReference, key: &Key) -> Vec<String> {
+    let version = owner.api_version.rsplit('/').next().unwrap_or_default();
+    let named = Resource { version: crate::query::escape(version).into(), ..preferred.clone() };
+    let mut paths = vec![preferred.path_of(key), named.path_of(key)];
+    paths.dedup();
+    paths
 }
 
 /// The warning about a reference to an object of another namespace.

@@ -75,9 +75,10 @@ impl Logic for Namespaces {
         if !finalizers.unwrap_or_default().iter().any(|name| name == FINALIZER) {
             return Decision::nothing();
         }
-        let empty = Action::Run(Task::new("empty", key.name.clone(), |client, name| async move {
-            clear::clear(&client, &name).await
-        }));
+        let empty =
+            Action::Run(Task::new("empty", namespace.clone(), |client, namespace| async move {
+                Ok((namespace.uid().to_owned(), clear::clear(&client, &namespace).await?))
+            }));
         let Some((remains, at)) = self.remains.get(&key.name) else { return Decision::one(empty) };
         if let Some(write) = conditions_write(namespace, remains, now) {
             return Decision::one(write);
@@ -96,8 +97,8 @@ impl Logic for Namespaces {
     }
 
     fn finished(&mut self, world: &World, key: &Key, mut outcome: Outcome, out: &mut Keys) {
-        if let Some(remains) = outcome.take()
-            && world.is_terminating(&key.name)
+        if let Some((uid, remains)) = outcome.take::<(String, Remains)>()
+            && world.tables.namespaces.find(key).is_some_and(|namespace| namespace.uid() == uid)
         {
             self.remains.insert(key.name.clone(), (remains, outcome.now));
             out.insert(key.clone());

@@ -43,6 +43,7 @@ struct Tracked {
     ledger: Ledger,
     /// The usage at the previous decision.
     previous: Amounts,
+    /// The spec has changed or something was released, and the status has not been written since.
     is_due: bool,
     /// The resource version of the quota, and when it was first decided about.
     seen: (u64, Timestamp),
@@ -83,7 +84,7 @@ impl Logic for Quotas {
 
     fn finished(&mut self, _: &World, key: &Key, outcome: Outcome, _: &mut Keys) {
         if let Some(tracked) = self.0.get_mut(key) {
-            tracked.is_due = outcome.failure.is_some();
+            tracked.is_due &= outcome.failure.is_some();
         }
     }
 }
@@ -97,7 +98,7 @@ impl Tracked {
                 .map(|path| amounts(&fields, &path));
         let is_released = self.previous.iter().any(|(name, was)| counted.get(name) < Some(was));
         let is_too_low = counted.iter().any(|(name, is)| stated.get(name) < Some(is));
-        let is_due = std::mem::take(&mut self.is_due) || is_released || is_too_low;
+        self.is_due |= is_released;
         if self.seen.0 != version_of(&quota.metadata) {
             self.seen = (version_of(&quota.metadata), now);
         }
@@ -106,9 +107,10 @@ impl Tracked {
         used.extend(counted.clone());
         self.previous = counted;
         if (&hard, &used) == (&stated_hard, &stated) {
+            self.is_due = false;
             return Decision::nothing().then(self.next(world, now));
         }
-        if !is_due && now < self.seen.1 + TOLERATED {
+        if !self.is_due && !is_too_low && now < self.seen.1 + TOLERATED {
             return Decision::nothing().then(Next::at(self.seen.1 + TOLERATED, now));
         }
         let mut changed = quota.clone();

@@ -6,9 +6,10 @@
 //! Invariant: no controller recomputes a hash to recognise an object; templates are compared instead. So a hash
 //! that differs from upstream's, as with fields of a newer release, replaces no pod.
 
+use kstore_agent_machinery::action;
 use kstore_kubernetes_types::core::PodTemplateSpec;
 use kstore_objects::schema::{Field, Form, Shape, TypeId, types};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const FNV_OFFSET: u32 = 0x811c_9dc5;
 const FNV_PRIME: u32 = 0x0100_0193;
@@ -39,7 +40,7 @@ const ZERO_TIME: &str = "{Time:(time.Time){wall:(uint64)0 ext:(int64)0 loc:(*tim
 /// The hash of the template of a deployment or daemon set: FNV-1a.
 pub(crate) fn of_template(template: &PodTemplateSpec, collisions: Option<i32>) -> String {
     let id = types().named("core.v1.PodTemplateSpec").expect("the schema has pod templates");
-    let text = format!("(v1.PodTemplateSpec){}", print_struct(id, &json!(template)));
+    let text = format!("(v1.PodTemplateSpec){}", print_struct(id, &action::value(template)));
     let salt = collisions.map(|count| u64::from(count.cast_unsigned()).to_le_bytes());
     let bytes = text.bytes().chain(salt.into_iter().flatten());
     encode(bytes.fold(FNV_OFFSET, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME)))

@@ -3,7 +3,7 @@
 //! Invariant: the data of a revision has the bytes that upstream would write, because upstream compares bytes. Here
 //! the templates are compared, so revisions that older releases wrote are recognised, too.
 
-use kstore_agent_machinery::action::{Action, Part};
+use kstore_agent_machinery::action::{self, Action, Part};
 use kstore_agent_machinery::objects::pods;
 use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::kinds::{Watched, controller_reference};
@@ -90,7 +90,7 @@ impl<'a, O: Watched> History<'a, O> {
 
 /// The strategic merge patch that restores a template, which is what `kubectl rollout undo` sends.
 pub(super) fn data(template: &PodTemplateSpec) -> String {
-    let mut patch = json!({"spec": {"template": template}});
+    let mut patch = json!({"spec": {"template": action::value(template)}});
     patch["spec"]["template"]["$patch"] = json!("replace");
     patch.sort_all_objects();
     escaped(&patch)

@@ -13,13 +13,13 @@ mod kinds;
 mod surplus;
 
 use jiff::Timestamp;
-use kstore_agent_machinery::Controller;
 use kstore_agent_machinery::action::{Action, Decision, Next, Step};
 use kstore_agent_machinery::objects::lookup::PODS_BY_LABEL;
 use kstore_agent_machinery::objects::{adoption, labels, pods};
 use kstore_agent_machinery::rest::{Failure, FailureKind};
-use kstore_agent_machinery::world::World;
-use kstore_agent_machinery::world::kinds::{Key, Kind, Watched};
+use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
+use kstore_agent_machinery::world::{Change, World};
+use kstore_agent_machinery::{Controller, Keys};
 use kstore_kubernetes_types::apps::{ReplicaSetCondition, ReplicaSetStatus};
 use kstore_kubernetes_types::core::Pod;
 use kstore_kubernetes_types::meta::Time;
@@ -34,11 +34,19 @@ const BURST: usize = 500;
 const REPLICA_FAILURE: &str = "ReplicaFailure";
 
 pub(super) fn controller<S: Replicated>() -> Controller {
-    Controller::new(S::CONTROLLER, ownership::keys::<S, Pod>, decide::<S>)
+    Controller::new(S::CONTROLLER, keys::<S>, decide::<S>)
         .watching(&[Kind::Namespace])
         .indexing(S::by_selector())
         .indexing(&PODS_BY_LABEL)
         .writers(16)
+}
+
+fn keys<S: Replicated>(world: &World, change: &Change, out: &mut Keys) {
+    ownership::keys::<S, Pod>(world, change, out);
+    // These sets are in a new namespace of the same name, and were taken to be in the terminating one.
+    if let Change::Object { old: Some(Object::Namespace(gone)), new: None } = change {
+        out.extend(S::table(world).within(gone.name()).map(|set| set.key()));
+    }
 }
 
 fn decide<S: Replicated>(world: &World, key: &Key, now: Timestamp) -> Decision {
@@ -106,7 +114,8 @@ impl<S: Replicated> Replicas<'_, S> {
         } else if self.missing() > 0 && !world.is_terminating(set.namespace()) {
             let pod = adoption::pod_from_template(set, self.spec.template);
             let create = adoption::create_pod(set, S::CONTROLLER, &pod);
-            Some(Step::Batch(vec![create; self.missing().min(BURST)]))
+            let copies = adoption::copies_at_once(&pod, self.missing().min(BURST));
+            Some(Step::Batch(vec![create; copies]))
         } else {
             None
         }

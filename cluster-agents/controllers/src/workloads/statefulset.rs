@@ -91,7 +91,7 @@ fn decide(world: &World, key: &Key, now: Timestamp) -> Decision {
     let members = Members::new(world, set, spec, current, update, now);
     let plan = if set.is_deleting() { Plan::default() } else { Plan::of(&members) };
     let status = members.status(&plan.outdated);
-    let mut steps = plan.steps();
+    let mut steps = plan.steps(set);
     let wait = members.availability.next_change(members.pods.values().copied());
     let wait = wait.into_iter().chain(steps.first().map(|_| RECHECK)).min();
     steps.extend(expired_revisions(&history, &members).map(Step::Finally));

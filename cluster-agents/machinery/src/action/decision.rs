@@ -85,7 +85,7 @@ impl Decision {
 /// What became of the steps of a decision.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The first failure.
+    /// An ambiguous failure if there was one, else the first.
     pub failure: Option<Failure>,
     /// What tasks returned, in order.
     pub replies: Vec<Reply>,

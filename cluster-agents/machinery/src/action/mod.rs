@@ -171,7 +171,13 @@ impl Action {
     /// Fails if the server has an object with this key and, if one is given, this uid.
     #[must_use]
     pub fn require_gone(kind: Kind, key: &Key, uid: Option<&str>) -> Self {
-        let subject = (kind.resource().path_of(key), uid.map(str::to_owned));
+        Self::require_gone_at(kind.resource().path_of(key), uid)
+    }
+
+    /// The same for the path of an object of any resource.
+    #[must_use]
+    pub fn require_gone_at(path: String, uid: Option<&str>) -> Self {
+        let subject = (path, uid.map(str::to_owned));
         Self::Run(Task::new("require gone", subject, require_gone))
     }
 
@@ -261,8 +267,8 @@ async fn require_gone(
     }
 }
 
-/// An object as a JSON tree.
-pub fn value<K: Watched>(object: &K) -> Value {
+/// An object, or a part of one, as a JSON tree. Unlike `json!` it does not panic.
+pub fn value(object: &impl kstore_kubernetes_types::Field) -> Value {
     let text = kstore_kubernetes_types::json::text(object);
     // An object that is nested too deeply to be read back is sent as nothing, which the server refuses.
     serde_json::from_str(&text).unwrap_or_default()

@@ -41,6 +41,7 @@ impl Report {
     fn add(&mut self, done: Done) {
         match done {
             Ok(lesson) => self.lessons.push(lesson),
+            Err(failure) if failure.is_ambiguous() => self.failure = Some(failure),
             Err(failure) => self.failure = self.failure.take().or(Some(failure)),
         }
     }
@@ -170,5 +171,19 @@ impl Writer {
         });
         let path = Kind::Pod.resource().path_of(pod) + "/binding";
         rest::send(&self.client, "POST", &path, JSON, &body).await.map(|_| Lesson::Nothing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_does_not_hide_a_write_with_an_unknown_outcome() {
+        let mut report = Report::default();
+        for failure in [Failure::conflict("a"), Failure::other("timeout"), Failure::conflict("b")] {
+            report.add(Err(failure));
+        }
+        assert!(report.failure.unwrap().is_ambiguous());
     }
 }

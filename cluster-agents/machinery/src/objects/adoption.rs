@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use kstore_kubernetes_types::core::{Pod, PodTemplateSpec};
 use kstore_kubernetes_types::meta::ObjectMeta;
+use kstore_kubernetes_types::{Field, json};
 
 use crate::action::{Action, ERROR, NAME_OF_CREATED, Note, Step, owners_patch};
 use crate::world::Table;
@@ -12,6 +13,17 @@ use crate::world::kinds::{Watched, controller_reference};
 
 /// The longest name from which a pod's name can still be generated.
 const PREFIX_MOST: usize = 247;
+
+/// The JSON text of the pods that one decision creates. As trees they take tens of times as much memory.
+const CREATED_BYTES_MOST: usize = 1 << 20;
+
+/// How many of the `wanted` copies of a template one decision may create; the next one goes on.
+pub fn copies_at_once(template: &dyn Field, wanted: usize) -> usize {
+    if wanted <= 1 {
+        return wanted;
+    }
+    (CREATED_BYTES_MOST / json::text(template).len().max(1)).clamp(1, wanted)
+}
 
 /// The objects that an owner has or might adopt.
 pub fn candidates<'a, O: Watched, K: Watched>(

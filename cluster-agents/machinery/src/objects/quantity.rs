@@ -64,10 +64,13 @@ fn factor(suffix: &str) -> Option<(i128, i128)> {
     Some(exact)
 }
 
-/// What a list of quantities says; what cannot be read counts as nothing.
+/// What a list of quantities says. Amounts are capped at 2^63 units, so that sums cannot overflow. The server has
+/// validated them, so one that cannot be read is too large.
 pub fn amounts(list: Option<&BTreeMap<String, Quantity>>) -> Amounts {
     let read = list.into_iter().flatten();
-    read.filter_map(|(name, quantity)| Some((name.clone(), parse(&quantity.0)?))).collect()
+    let most = Milli::from(i64::MAX) * 1000;
+    let capped = |text| parse(text).unwrap_or(most).clamp(-most, most);
+    read.map(|(name, quantity)| (name.clone(), capped(&quantity.0))).collect()
 }
 
 /// Adds, resource by resource.
@@ -134,5 +137,15 @@ mod tests {
         assert_eq!(print("cpu", 2_000), "2");
         assert_eq!(print("memory", 1_073_741_824_000), "1Gi");
         assert_eq!(print("pods", 0), "0");
+    }
+
+    #[test]
+    fn huge_requests_neither_overflow_nor_count_as_nothing() {
+        for text in ["100e33", "1e99"] {
+            let one = amounts(Some(&[("cpu".to_owned(), Quantity(text.to_owned()))].into()));
+            let mut sum = one.clone();
+            add(&mut sum, &one);
+            assert!(sum["cpu"] > parse("9E").unwrap());
+        }
     }
 }

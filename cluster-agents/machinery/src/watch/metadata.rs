@@ -33,7 +33,14 @@ pub(crate) async fn follow_all(client: Client, watched: BTreeSet<Kind>, out: Sub
             continue;
         }
         let collected = all.resources.iter().filter(|found| found.can_be_collected());
-        let served: BTreeSet<Resource> = collected.map(|found| found.resource.clone()).collect();
+        // If the discovery of a version fails, another seems preferred. Two watches would feed the same objects, and
+        // the graph would lose them with the one that is stopped later.
+        let is_substitute = |resource: &Resource| {
+            !all.is_complete_for(&resource.group)
+                && followed.keys().any(|known| known.is_of_kind(resource))
+        };
+        let served: BTreeSet<Resource> =
+            collected.map(|found| found.resource.clone()).filter(|it| !is_substitute(it)).collect();
         let is_new = |resource: &&Resource| {
             !followed.contains_key(resource)
                 && !Kind::of(resource).any(|kind| kind.is_whole() && watched.contains(&kind))
@@ -45,14 +52,6 @@ pub(crate) async fn follow_all(client: Client, watched: BTreeSet<Kind>, out: Sub
             if out.send(delta).await.is_err() {
                 return;
             }
-        }
-        for resource in new {
-            if streams_left == 0 {
-                (shared, streams_left) = (client.multiplexed().await, MULTIPLEXED_MOST);
-            }
-            streams_left -= 1;
-            let work = informer::follow_metadata(shared.clone(), resource.clone(), out.clone());
-            followed.insert(resource, followers.spawn(work));
         }
         // What is no longer served has no objects any more. A failure proves nothing.
         let is_gone =
@@ -66,6 +65,14 @@ pub(crate) async fn follow_all(client: Client, watched: BTreeSet<Kind>, out: Sub
             if out.send(none).await.is_err() {
                 return;
             }
+        }
+        for resource in new {
+            if streams_left == 0 {
+                (shared, streams_left) = (client.multiplexed().await, MULTIPLEXED_MOST);
+            }
+            streams_left -= 1;
+            let work = informer::follow_metadata(shared.clone(), resource.clone(), out.clone());
+            followed.insert(resource, followers.spawn(work));
         }
         while followers.try_join_next().is_some() {}
         tokio::time::sleep(DISCOVER).await;

@@ -125,13 +125,14 @@ impl Graph {
         if known.is_some_and(|known| known.version > item.version || *known == item) {
             return;
         }
+        let was_waiting = known.is_some_and(Item::awaits_dependents);
         self.take_out(&uid);
         for owner in &item.owners {
             self.dependents.entry(owner.uid.clone()).or_default().insert(uid.clone());
         }
         let namespaces = self.by_resource.entry(resource.clone()).or_default();
         namespaces.entry(item.key.namespace.clone()).or_default().insert(uid.clone());
-        if item.awaits_dependents() {
+        if item.awaits_dependents() && !was_waiting {
             // They are deleted along with it.
             self.pending.extend(self.dependents.get(&uid).into_iter().flatten().cloned());
         }

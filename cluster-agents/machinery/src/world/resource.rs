@@ -92,7 +92,7 @@ impl Resource {
     }
 
     /// Whether both are of the same kind, in whatever version.
-    pub(super) fn is_of_kind(&self, other: &Self) -> bool {
+    pub(crate) fn is_of_kind(&self, other: &Self) -> bool {
         self.kind == other.kind && self.group == other.group
     }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kstore_agent_machinery::objects::pods;
+use kstore_agent_machinery::objects::{adoption, pods};
 use kstore_kubernetes_types::core::Pod;
 
 use super::back_off::{self, BackOff};
@@ -40,7 +40,13 @@ impl<'a> Scaling<'a> {
         } else if is_indexed(job) {
             Self::start_indexes(census, lacking, now)
         } else {
-            Self { create: vec![template::pod(job); lacking], ..Self::default() }
+            Self {
+                create: vec![
+                    template::pod(job);
+                    adoption::copies_at_once(&job.spec.template, lacking)
+                ],
+                ..Self::default()
+            }
         }
     }
 
@@ -48,11 +54,13 @@ impl<'a> Scaling<'a> {
     fn start_indexes(census: &Census<'_>, lacking: usize, now: Timestamp) -> Self {
         let ended = census.completed_indexes.union(&census.failed_indexes);
         let taken = ended.with(occupying(census).filter_map(|it| it.index));
+        let copies = adoption::copies_at_once(&census.job.spec.template, lacking);
         let mut scaling = Self::default();
         for index in taken.missing(census.job.spec.completions.unwrap_or(0)).take(lacking) {
             let failed = census.awaiting_retry.get(&index).copied();
             match failed.and_then(back_off::of_index).filter(|time| *time > now) {
                 Some(time) => scaling.retry_at = Some(scaling.retry_at.unwrap_or(time).min(time)),
+                None if scaling.create.len() == copies => break,
                 None => scaling.create.push(template::indexed_pod(census.job, index, failed)),
             }
         }

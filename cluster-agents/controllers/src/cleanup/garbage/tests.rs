@@ -135,3 +135,27 @@ fn a_dependent_that_does_not_block_goes_with_its_owner_all_the_same() {
     delete(&mut server, "a", Some(Propagation::Foreground));
     assert!(names(&server).is_empty());
 }
+
+#[test]
+fn an_owner_in_a_version_that_is_not_discovered_yet_keeps_its_dependents() {
+    let mut owners = owned_by(&["new"], true);
+    owners[0]["apiVersion"] = json!("v2");
+    let mut server = Server::with([account("child", &owners)]);
+    let path = "/api/v2/namespaces/default/serviceaccounts/new";
+    server.answers.insert(path.to_owned(), account("new", &json!([])));
+    server.settle(&mut [controller()]);
+    assert_eq!(names(&server), ["child"]);
+}
+
+#[test]
+fn an_orphaning_owner_also_waits_for_a_list_long_after_the_start() {
+    let (mut server, mut controllers) = (family(), [controller()]);
+    server.patch("ServiceAccount", "child", &json!({}));
+    server.settle(&mut controllers);
+    server.advance(3600);
+    server.world.apply(Delta::Listing { resources: vec![resource("Secret")] });
+    let parent = kstore_agent_testing::target("ServiceAccount", "parent");
+    server.delete(&parent, None, Some(Propagation::Orphan));
+    server.settle(&mut controllers);
+    assert!(server.find("ServiceAccount", "parent").is_some());
+}

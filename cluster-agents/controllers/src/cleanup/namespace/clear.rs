@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use http::Request;
 use kstore_agent_machinery::rest::{self, Failure, FailureKind};
 use kstore_agent_machinery::watch::discovery::{self, Served};
-use kstore_agent_machinery::world::kinds::{Key, Resource};
+use kstore_agent_machinery::world::kinds::{Key, Resource, Watched};
 use kstore_kubernetes_client::Client;
+use kstore_kubernetes_types::core::Namespace;
 use kstore_kubernetes_types::meta::PartialObjectList;
 use serde_json::json;
 
@@ -36,7 +37,7 @@ impl Remains {
     }
 }
 
-pub(crate) async fn clear(client: &Client, namespace: &str) -> Result<Remains, Failure> {
+pub(crate) async fn clear(client: &Client, namespace: &Namespace) -> Result<Remains, Failure> {
     let served = discovery::served(client).await;
     let mut remains = Remains { discovery_failures: served.failures, ..Remains::default() };
     let resources = served.resources.into_iter().filter(Served::can_be_emptied);
@@ -45,16 +46,28 @@ pub(crate) async fn clear(client: &Client, namespace: &str) -> Result<Remains, F
             resource.group.is_empty() && resource.plural == "pods"
         });
     for resource in &pods {
-        empty_resource(client, resource, namespace, &mut remains).await;
+        require_same(client, namespace).await?;
+        empty_resource(client, resource, namespace.name(), &mut remains).await;
     }
     if !remains.objects.is_empty() {
         let (objects, finalizers) = Default::default();
         return Ok(Remains { awaits_pods: true, objects, finalizers, ..remains });
     }
     for resource in &others {
-        empty_resource(client, resource, namespace, &mut remains).await;
+        require_same(client, namespace).await?;
+        empty_resource(client, resource, namespace.name(), &mut remains).await;
     }
     Ok(remains)
+}
+
+/// Collections are deleted by the name of their namespace, which a new one may have taken: the cache can lag, and
+/// somebody can remove the finalizer while a slow extension API server is being asked.
+async fn require_same(client: &Client, namespace: &Namespace) -> Result<(), Failure> {
+    let path = Namespace::resource().path_of(&namespace.key());
+    match rest::metadata(client, &path).await? {
+        Some(meta) if meta.uid == namespace.metadata.uid => Ok(()),
+        _ => Err(Failure::conflict(format!("{path} has gone"))),
+    }
 }
 
 async fn empty_resource(client: &Client, served: &Served, namespace: &str, remains: &mut Remains) {
@@ -154,6 +167,7 @@ mod tests {
             }
             let (code, body) = match request.uri().path() {
                 "/apis" => (200, json!({"groups": [group("down"), group("up")]})),
+                "/api/v1/namespaces/a" => (200, json!(namespace("present"))),
                 "/apis/down/v1" => (503, json!("service unavailable")),
                 "/apis/up/v1" => (200, resources),
                 _ if deleted.is_empty() => (200, json!({"items": [{"metadata": {"name": "c"}}]})),
@@ -164,11 +178,22 @@ mod tests {
         }
     }
 
+    fn namespace(uid: &str) -> Namespace {
+        serde_json::from_value(json!({"metadata": {"name": "a", "uid": uid}})).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_new_namespace_is_not_emptied_in_the_place_of_its_namesake() {
+        let server = Arc::new(Extensions::default());
+        clear(&Client::over(server.clone()), &namespace("earlier")).await.unwrap_err();
+        assert!(server.deleted.lock().unwrap().is_empty());
+    }
+
     #[tokio::test]
     async fn what_can_be_deleted_goes_beside_metrics_and_a_group_that_is_down() {
         let server = Arc::new(Extensions::default());
         let client = Client::over(server.clone());
-        let remains = clear(&client, "a").await.unwrap();
+        let remains = clear(&client, &namespace("present")).await.unwrap();
         assert_eq!(*server.deleted.lock().unwrap(), ["/apis/up/v1/namespaces/a/cods/c"]);
         assert!(remains.objects.is_empty() && remains.deletion_failures.is_empty());
         assert_eq!(remains.discovery_failures.len(), 1);

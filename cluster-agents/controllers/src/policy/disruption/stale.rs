@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use kstore_agent_machinery::Controller;
-use kstore_agent_machinery::action::{Action, Decision, Next, Part, PatchKind, Target};
+use kstore_agent_machinery::action::{Action, Decision, Next, Part};
 use kstore_agent_machinery::objects::pods;
 use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
 use kstore_agent_machinery::world::{Change, World};
@@ -51,12 +51,10 @@ fn decide(world: &World, key: &Key, now: Timestamp) -> Decision {
         "type": MARK, "status": "False", "lastTransitionTime": now.to_string(),
         "reason": null, "message": null,
     });
-    Decision::one(Action::Patch {
-        target: Target::of(&**pod),
-        part: Part::Status,
-        kind: PatchKind::Strategic,
-        body: json!({"metadata": {"uid": pod.uid()}, "status": {"conditions": [condition]}}),
-    })
+    // The pod may have been evicted again in the meantime.
+    let metadata = json!({"resourceVersion": pod.metadata.resource_version});
+    let body = json!({"metadata": metadata, "status": {"conditions": [condition]}});
+    Decision::one(Action::patch(&**pod, Part::Status, body))
 }
 
 #[cfg(test)]

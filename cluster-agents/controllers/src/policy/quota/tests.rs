@@ -1,5 +1,6 @@
 //! What objects count for.
 
+use kstore_agent_machinery::rest::Failure;
 use kstore_agent_testing::Server;
 use serde_json::{Value, json};
 
@@ -69,4 +70,19 @@ fn what_admission_has_charged_is_not_taken_back_before_the_pod_can_be_seen() {
     assert_eq!(used(&mut server), "1", "the second pod never came");
     server.remove("Pod", "a");
     assert_eq!(used(&mut server), "0");
+}
+
+#[test]
+fn a_conflict_with_admission_does_not_take_its_charges_back() {
+    let spec = json!({"hard": {"pods": "9"}});
+    let quota = json!({"kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": spec});
+    let (mut server, mut controllers) = (Server::with([quota]), [controller()]);
+    server.settle(&mut controllers);
+    server.refuse = |_| Some(Failure::conflict("admission has charged three pods"));
+    server.put(pod("a", "Running", "1"));
+    server.settle(&mut controllers);
+    server.refuse = |_| None;
+    server.patch("ResourceQuota", "q", &json!({"status": {"used": {"pods": "3"}}}));
+    server.settle(&mut controllers);
+    assert_eq!(server.find("ResourceQuota", "q").unwrap()["status"]["used"]["pods"], "3");
 }

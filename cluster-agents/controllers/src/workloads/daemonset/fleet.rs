@@ -40,7 +40,7 @@ pub(super) enum Strategy {
 /// A daemon set with its nodes and pods.
 pub(super) struct Fleet<'a> {
     pub(super) set: &'a DaemonSet,
-    spec: &'a DaemonSetSpec,
+    pub(super) spec: &'a DaemonSetSpec,
     placements: &'a Placements,
     /// Of the revision of the set's template.
     hash: &'a str,

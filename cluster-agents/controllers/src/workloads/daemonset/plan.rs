@@ -68,7 +68,8 @@ impl<'a> Plan<'a> {
                 .push(Step::Each(doomed.map(|pod| adoption::delete_pod(set, NAME, pod)).collect()));
         }
         if !self.create_on.is_empty() {
-            let new = self.create_on.iter().take(BURST).map(|node| fleet.new_pod(node));
+            let copies = adoption::copies_at_once(&fleet.spec.template, BURST);
+            let new = self.create_on.iter().take(copies).map(|node| fleet.new_pod(node));
             steps.push(Step::Batch(new.map(|pod| adoption::create_pod(set, NAME, &pod)).collect()));
         }
         steps

@@ -13,6 +13,7 @@ use super::rollout::{self, HASH_LABEL, HISTORY, REVISION};
 use super::scaling::note_sizes;
 use super::{NAME, status};
 use crate::workloads::hash;
+use crate::workloads::ownership::Owner;
 
 const CREATE_ERROR: &str = "ReplicaSetCreateError";
 
@@ -67,6 +68,11 @@ impl Plan<'_> {
             return;
         }
         let failed = |why: &str| format!("Failed to create new replica set {name:?}: {why}");
+        if !self.before.selects(&set.metadata) {
+            // The set would be released at once, and another one created, without end.
+            let why = failed("the selector does not match its label pod-template-hash");
+            return self.note_progress("False", CREATE_ERROR, why);
+        }
         let failure = world.failure(NAME, &self.before.key());
         if let Some(refusal) =
             failure.filter(|why| why.kind == FailureKind::Other && !why.is_ambiguous())

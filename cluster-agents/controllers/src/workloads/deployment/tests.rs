@@ -213,3 +213,13 @@ fn the_largest_numbers_do_not_overflow() {
     }
     assert_eq!(server.world.tables.replica_sets.len(), 2);
 }
+
+#[test]
+fn a_selector_with_the_hash_label_does_not_create_sets_without_end() {
+    let mut web = deployment("web", 0, &json!({}));
+    web["spec"]["selector"]["matchLabels"][rollout::HASH_LABEL] = json!("copied");
+    web["spec"]["template"]["metadata"]["labels"][rollout::HASH_LABEL] = json!("copied");
+    let mut server = Server::with([web]);
+    server.settle(&mut controllers());
+    assert_eq!(condition(&server, "Progressing").1, "ReplicaSetCreateError");
+}

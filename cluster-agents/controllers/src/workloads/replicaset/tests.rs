@@ -176,3 +176,22 @@ fn a_pod_is_available_when_it_has_been_ready_for_long_enough() {
     }
     assert_eq!(count(&server), Some(1));
 }
+
+#[test]
+fn a_huge_template_is_not_copied_hundreds_of_times() {
+    let (mut server, _) = with_set(500);
+    let template = kstore_agent_testing::template(&"x".repeat(400_000));
+    server.patch("ReplicaSet", "web", &json!({"spec": {"template": template}}));
+    assert_eq!(flatten(decision(&server).steps).len(), 2);
+}
+
+#[test]
+fn a_set_that_is_seen_before_its_recreated_namespace_gets_its_pods() {
+    let (mut server, _) = with_set(1);
+    let metadata = json!({"name": "default", "deletionTimestamp": server.now.to_string()});
+    server.put(json!({"kind": "Namespace", "metadata": metadata}));
+    server.settle(&mut [controller::<ReplicaSet>()]);
+    server.remove("Namespace", "default");
+    server.settle(&mut [controller::<ReplicaSet>()]);
+    assert_eq!(server.world.tables.pods.len(), 1);
+}

@@ -98,6 +98,12 @@ impl<'a> Members<'a> {
         ordinal < self.ordinals.start + Ordinal::from(kept)
     }
 
+    /// How many of `most` writes fit into one decision, whichever revision new pods are made from.
+    pub(super) fn writes_at_once(&self, most: usize) -> usize {
+        let most = adoption::copies_at_once(self.spec, most);
+        self.current.map_or(most, |current| adoption::copies_at_once(current, most))
+    }
+
     pub(super) fn new_pod(&self, ordinal: Ordinal) -> Pod {
         let kept = self
             .current

@@ -28,7 +28,7 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn of(members: &Members<'_>) -> Self {
-        let mut plan = Self::default();
+        let (mut plan, burst) = (Self::default(), members.writes_at_once(BURST));
         for ordinal in members.ordinals.clone() {
             let pod = members.pods.get(&ordinal);
             match pod {
@@ -36,7 +36,7 @@ impl Plan {
                 None => plan.create(members, ordinal),
             }
             let waits = members.is_ordered() && !pod.is_some_and(|pod| members.is_healthy(pod));
-            if waits || plan.claims.len() + plan.pods.len() >= BURST {
+            if waits || plan.claims.len() + plan.pods.len() >= burst {
                 return plan;
             }
         }
@@ -53,8 +53,10 @@ impl Plan {
         plan
     }
 
-    pub(super) fn steps(self) -> Vec<Step> {
-        let batches = [self.warnings, self.claims, self.pods];
+    pub(super) fn steps(self, set: &StatefulSet) -> Vec<Step> {
+        // A set whose deletion is not known here yet would take back orphaned claims, and they would go with it.
+        let check = Vec::from_iter(self.claims.first().map(|_| Action::require_alive(set)));
+        let batches = [self.warnings, check, self.claims, self.pods];
         batches.into_iter().filter(|batch| !batch.is_empty()).map(Step::Batch).collect()
     }
 

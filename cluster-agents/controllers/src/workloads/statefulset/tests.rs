@@ -95,3 +95,27 @@ fn a_replica_waits_until_the_claim_of_its_predecessor_is_collected() {
     settle(&mut server);
     assert!(server.find("Pod", "db-0").is_some());
 }
+
+#[test]
+fn an_orphaned_claim_is_not_given_back_to_its_deleted_set() {
+    let mut server = with_set(&json!({
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}}],
+        "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"},
+    }));
+    settle(&mut server);
+    let mut deleted = server.find("StatefulSet", "db").unwrap();
+    deleted["metadata"]["deletionTimestamp"] = json!(server.now.to_string());
+    server.answers.insert("/apis/apps/v1/namespaces/default/statefulsets/db".to_owned(), deleted);
+    let orphaned = json!({"metadata": {"ownerReferences": null}});
+    server.patch("PersistentVolumeClaim", "data-db-0", &orphaned);
+    settle(&mut server);
+    assert_eq!(server.world.tables.claims.orphans("default").count(), 1);
+}
+
+#[test]
+fn a_deeply_nested_template_does_not_panic() {
+    let deep = r#"{"a":"#.repeat(200) + "1" + &"}".repeat(200);
+    let text = format!(r#"{{"spec":{{"deep":{deep}}}}}"#);
+    let template = kstore_kubernetes_types::json::parse(&text).unwrap();
+    assert!(!history::data(&template).is_empty() && !hash::of_template(&template, None).is_empty());
+}
