@@ -49,7 +49,7 @@ fn endpoint_state(pod: &Pod) -> impl PartialEq {
     let flags = [pods::is_ready(pod), pods::is_finished(pod), pod.is_deleting()];
     (
         flags,
-        pod.status.as_ref().map(|status| &status.pod_ips),
+        pod.status.as_ref().map(|status| (&status.pod_ips, &status.pod_ip)),
         pods::node(pod),
         &pod.metadata.labels,
     )
@@ -67,11 +67,14 @@ pub(super) fn selecting(world: &World, pod: &Pod, out: &mut Keys) {
     out.extend(matching.map(|found| found.service.key()));
 }
 
+/// `podIP` counts too, because kstore's API server does not copy it into `podIPs`.
 fn addresses(pod: &Pod) -> impl Iterator<Item = IpAddr> {
     let status = pod.status.iter().filter(|_| !pods::is_finished(pod));
     status
-        .flat_map(|status| status.pod_ips.iter().flatten())
-        .filter_map(|address| address.ip.parse().ok())
+        .flat_map(|status| {
+            status.pod_ip.iter().chain(status.pod_ips.iter().flatten().map(|entry| &entry.ip))
+        })
+        .filter_map(|ip| ip.parse().ok())
 }
 
 /// A service whose endpoints are the pods that it selects.

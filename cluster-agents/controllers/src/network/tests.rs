@@ -135,3 +135,12 @@ fn mirroring_keeps_ready_addresses_when_a_subset_is_too_large() {
     );
     assert!(server.events[0].starts_with("TooManyAddressesToMirror: A max of 1 addresses"));
 }
+
+#[test]
+fn a_pod_that_reports_only_its_primary_ip_is_an_endpoint() {
+    let mut server = cluster();
+    add_pods(&mut server, 0..1, "True");
+    server.patch("Pod", "p0", &json!({"status": {"podIPs": null, "podIP": "10.1.0.1"}}));
+    server.settle(&mut [endpointslice::controller(10)]);
+    assert_eq!(sizes(&server), [1]);
+}
