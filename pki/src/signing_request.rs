@@ -110,3 +110,39 @@ fn requested_names(mut info: Reader<'_>) -> Option<Reader<'_>> {
     let mut extension = extensions.find_map(|item| behind(SUBJECT_ALT_NAME, item))?;
     Reader(extension.find(|item| item.tag == tag::OCTETS)?.content).enter(tag::SEQUENCE)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Authority, Certificate, pem};
+
+    /// For O=dev, CN=ada, emailAddress=smuggled, with DNS:n1, IP:10.0.0.1 and CA:TRUE.
+    const REQUEST: &str = "-----BEGIN CERTIFICATE REQUEST-----
+MIHpMIGcAgEAMDUxDDAKBgNVBAoMA2RldjEMMAoGA1UEAwwDYWRhMRcwFQYJKoZI
+hvcNAQkBFghzbXVnZ2xlZDAqMAUGAytlcAMhADIC2u5LUgEGb2KRUI45OdVomNvx
+n19tNP54z5UgWEl+oDQwMgYJKoZIhvcNAQkOMSUwIzATBgNVHREEDDAKggJuMYcE
+CgAAATAMBgNVHRMEBTADAQH/MAUGAytlcANBAEFsLUq0bcwPyZSDaMYFnK+sNQhg
+zEwzhupJ3MWyW10Qn7klKRw9sA3zg86imZla6PmZ3SrgD6eLjwe8mIPJqgs=
+-----END CERTIFICATE REQUEST-----";
+
+    #[test]
+    fn a_certificate_has_the_requested_names_and_nothing_else() {
+        let request = SigningRequest::parse(REQUEST).unwrap();
+        let text = Authority::create(0).unwrap().grant(&request, &[], 0..=60).unwrap();
+        let bytes = pem::certificate(&text).unwrap();
+        let certificate = Certificate::parse(&bytes).unwrap();
+        assert_eq!(certificate.common_name, "ada");
+        assert_eq!([certificate.organisations, certificate.dns_names], [["dev"], ["n1"]]);
+        let has = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
+        let is_authority = write(tag::SEQUENCE, &[&write(tag::BOOLEAN, &[&[0xFF]])]);
+        assert!(!has(b"smuggled") && !has(&is_authority));
+    }
+
+    #[test]
+    fn fuzz_signing_requests() {
+        let corpus = [only_request(REQUEST).unwrap()];
+        kstore_testkit::fuzz::fuzz("signing request", 2000, &corpus, |bytes| {
+            drop(SigningRequest::from_der(bytes));
+        });
+    }
+}
