@@ -260,7 +260,6 @@ fn schedule(pod: &mut Object, now: &str) {
         "lastProbeTime": null, "lastTransitionTime": now,
     });
     object::set_condition(pod, condition);
-    object::remove(pod, &["status", "nominatedNodeName"]);
 }
 
 /// The container whose log is meant.
