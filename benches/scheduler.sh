@@ -14,34 +14,17 @@
 # it a release build is made.
 set -euo pipefail
 
-here="$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)"
-port() { "$here/../jepsen/clients/etcd/servers.sh" port "$@"; }
-
 [ $# -ge 2 ] || { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//p}' "${BASH_SOURCE[0]}" >&2; exit 2; }
 kstore="$1" upstream="$2" nodes="${3:-5000}" pods="${4:-10000}" loads=("${@:5}")
 [ ${#loads[@]} -gt 0 ] || loads=(plain affinity anti-affinity spread preemption)
+
+source "$(dirname -- "${BASH_SOURCE[0]}")/processes.sh"
+metrics="$(port "$secure" "$client" "$peer")"
 
 if [ -z "${KSTORE_BENCHES:-}" ]; then
   (cd "$here/.." && cargo build --quiet --release -p kstore-benches)
   KSTORE_BENCHES="${CARGO_TARGET_DIR:-$here/../target}/release/kstore-benches"
 fi
-
-dir="$(mktemp -d)" pids=()
-trap '[ $? -eq 0 ] || tail -n 20 "$dir/log" >&2; down; rm -rf "$dir"' EXIT
-secure="$(port)"; client="$(port "$secure")"; peer="$(port "$secure" "$client")"; metrics="$(port "$secure" "$client" "$peer")"
-
-launch() { "$@" >>"$dir/log" 2>&1 </dev/null & pids+=($!); }
-down() { { kill -9 "${pids[@]}"; wait "${pids[@]}"; } 2>/dev/null || true; pids=(); }
-cpu() { awk -v tick="$(getconf CLK_TCK)" -v before="${2:-0}" '{ printf "%.2f", ($14 + $15) / tick - before }' "/proc/$1/stat"; }
-
-start_server() {
-  rm -rf "$dir/data" "$dir/kubeconfig"
-  launch "$kstore" server --data-dir "$dir/data" --secure-port "$secure" --kubeconfig "$dir/kubeconfig" \
-    --listen-client-urls "http://127.0.0.1:$client" --advertise-client-urls "http://127.0.0.1:$client" \
-    --listen-peer-urls "http://127.0.0.1:$peer" --initial-advertise-peer-urls "http://127.0.0.1:$peer" \
-    --initial-cluster "default=http://127.0.0.1:$peer"
-  curl -fsk -o /dev/null --retry 60 --retry-delay 1 --retry-all-errors "https://127.0.0.1:$secure/readyz"
-}
 
 start_upstream() {
   scheme=https
@@ -66,15 +49,15 @@ decisions() { # the cells for their number, mean, p50 and p99
 
 measure() { # measure LOAD SCHEDULER: one row
   local before rate seconds
-  start_server
+  start_server server
   {
     read -r _
-    before="$(cpu "${pids[0]}")"
+    before="$(cpu 0 "${pids[0]}")"
     "start_$2"
     read -r _ rate
     read -r _ seconds
   } < <("$KSTORE_BENCHES" schedule --kubeconfig "$dir/kubeconfig" --load "$1" --nodes "$nodes" --pods "$pods")
-  echo "| $1 | $2 | $rate | $seconds | $(cpu "${pids[1]}") | $(cpu "${pids[0]}" "$before") | $(decisions) |"
+  echo "| $1 | $2 | $rate | $seconds | $(cpu 0 "${pids[1]}") | $(cpu "$before" "${pids[0]}") | $(decisions) |"
   down
 }
 

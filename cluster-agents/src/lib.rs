@@ -42,6 +42,8 @@ pub struct Agents {
     pub hollow: Vec<HollowOptions>,
     /// Whether they stand for election.
     pub leadership: Leadership,
+    /// The lease in `kube-system`, if it is not that of the upstream twin: a second scheduler needs its own.
+    pub lease: Option<String>,
 }
 
 /// Why agents cannot go on.
@@ -52,7 +54,7 @@ pub enum Error {
     /// The metrics API of hollow nodes cannot be registered or withdrawn.
     MetricsApi(String),
     /// The lease of this name is held by somebody else by now, or could not be renewed in time.
-    LostLeadership(&'static str),
+    LostLeadership(String),
 }
 
 impl std::fmt::Display for Error {
@@ -102,9 +104,12 @@ fn parts(surroundings: &Surroundings, agents: Agents) -> Result<Vec<Running>, St
     for agent in singletons.into_iter().flatten() {
         match &agents.leadership {
             Leadership::Alone => together.push(agent?),
-            Leadership::Elected { identity } => {
-                parts.push(Box::pin(lead(surroundings.clone(), agent?, identity.clone())))
-            }
+            Leadership::Elected { identity } => parts.push(Box::pin(lead(
+                surroundings.clone(),
+                agent?,
+                agents.lease.clone(),
+                identity.clone(),
+            ))),
         }
     }
     if !agents.hollow.is_empty() {
@@ -119,8 +124,14 @@ fn parts(surroundings: &Surroundings, agents: Agents) -> Result<Vec<Running>, St
 }
 
 /// Runs an agent for as long as it holds its lease.
-async fn lead(surroundings: Surroundings, agent: Agent, identity: String) -> Result<(), Error> {
-    let held = leader::acquire(&surroundings, agent.program, identity).await;
+async fn lead(
+    surroundings: Surroundings,
+    agent: Agent,
+    lease: Option<String>,
+    identity: String,
+) -> Result<(), Error> {
+    let held =
+        leader::acquire(&surroundings, lease.as_deref().unwrap_or(agent.program), identity).await;
     tokio::select! {
         biased;
         lease = held.keep() => Err(Error::LostLeadership(lease)),

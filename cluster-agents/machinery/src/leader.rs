@@ -26,7 +26,7 @@ const NAMESPACE: &str = "kube-system";
 pub struct Held {
     clock: Clock,
     client: Client,
-    name: &'static str,
+    name: String,
     identity: String,
     lease: Lease,
     /// When the write was sent that took or renewed it: others count from no earlier moment.
@@ -42,7 +42,7 @@ enum Renewal {
 }
 
 /// Waits until the lease is free, and takes it.
-pub async fn acquire(surroundings: &Surroundings, name: &'static str, identity: String) -> Held {
+pub async fn acquire(surroundings: &Surroundings, name: &str, identity: String) -> Held {
     let Surroundings { client, clock, metrics } = surroundings;
     let leads = metrics.number("leader_election_master_status", &[("name", name)]);
     let held = |lease, since| {
@@ -51,7 +51,7 @@ pub async fn acquire(surroundings: &Surroundings, name: &'static str, identity: 
         Held {
             client: client.clone(),
             clock: clock.clone(),
-            name,
+            name: name.to_owned(),
             identity: identity.clone(),
             lease,
             since,
@@ -93,7 +93,7 @@ pub async fn acquire(surroundings: &Surroundings, name: &'static str, identity: 
 impl Held {
     /// Renews the lease; returns its name when it is lost, or may be: others begin when it has not
     /// been renewed for as long as it holds, whatever this process still waits for.
-    pub async fn keep(mut self) -> &'static str {
+    pub async fn keep(mut self) -> String {
         loop {
             let due = self.since + GIVE_UP;
             tokio::time::sleep_until(due.min(Instant::now() + RENEW)).await;
@@ -123,7 +123,7 @@ impl Held {
 
     /// Whose it is, after somebody else wrote to it.
     async fn look(&mut self) -> Renewal {
-        let Ok(lease) = read(&self.client, self.name).await else { return Renewal::Again };
+        let Ok(lease) = read(&self.client, &self.name).await else { return Renewal::Again };
         let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref());
         let ours = holder == Some(&self.identity);
         self.lease = lease;

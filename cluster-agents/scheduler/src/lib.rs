@@ -23,7 +23,7 @@ mod scheduler;
 mod snapshot;
 mod writes;
 
-use kstore_agent_machinery::flags::Flag;
+use kstore_agent_machinery::flags::{FILE, Flag};
 use kstore_agent_machinery::metrics::Metrics;
 use kstore_agent_machinery::world::kinds::Kind;
 use kstore_agent_machinery::{Agent, Controller};
@@ -37,8 +37,16 @@ const NAME: &str = "default-scheduler";
 /// Pods whose writes may be on their way at a time; then decisions wait.
 const WRITERS: usize = 128;
 
-/// The flags that set its options. `--config` is the binary's: see [`SchedulerOptions::of_configuration`].
-pub const FLAGS: &[Flag<SchedulerOptions>] = &[];
+/// The flags that set its options.
+pub const FLAGS: &[Flag<SchedulerOptions>] = &[Flag {
+    name: "config",
+    value: FILE,
+    help: "a KubeSchedulerConfiguration: profiles, plugins, extenders",
+    set: |options, text| {
+        let (file, _) = kstore_objects::schema::yaml::parse(text.as_bytes())?;
+        SchedulerOptions::of_configuration(&file).map(|read| *options = read)
+    },
+}];
 
 /// The scheduler, or what is wrong with its options.
 pub fn agent(options: &SchedulerOptions, metrics: &Metrics) -> Result<Agent, String> {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, ArgMatches, Command};
 use kstore_cluster_agents::flags::{BOOL, FILE, Flag, optional, parsed};
 use kstore_host::os::OsDisk;
+use kstore_objects::schema::yaml;
 use tracing::level_filters::LevelFilter;
 
 use crate::kubernetes::files::read_named;
@@ -15,7 +16,8 @@ use crate::server::logs;
 /// What every agent's command line may say.
 #[derive(Debug, Default)]
 pub(super) struct Process {
-    pub(super) kubeconfig: PathBuf,
+    pub(super) kubeconfig: Option<PathBuf>,
+    pub(super) lease: Option<String>,
     pub(super) leader_elect: Option<bool>,
     pub(super) use_accounts: bool,
     pub(super) metrics_address: Option<SocketAddr>,
@@ -27,13 +29,19 @@ pub(super) const PROCESS: &[Flag<Process>] = &[
         name: "kubeconfig",
         value: "PATH",
         help: "where the API server is, and as whom to ask it ($KUBECONFIG)",
-        set: |process, text| parsed(&mut process.kubeconfig, text),
+        set: |process, text| optional(&mut process.kubeconfig, text),
     },
     Flag {
         name: "leader-elect",
         value: BOOL,
         help: "of several such processes one works at a time; not for nodes (true)",
         set: |process, text| optional(&mut process.leader_elect, text),
+    },
+    Flag {
+        name: "leader-elect-resource-name",
+        value: "NAME",
+        help: "the lease in kube-system (that of upstream's program)",
+        set: |process, text| optional(&mut process.lease, text),
     },
     Flag {
         name: "use-service-account-credentials",
@@ -55,6 +63,33 @@ pub(super) const PROCESS: &[Flag<Process>] = &[
     },
 ];
 
+impl Process {
+    /// What the flags say; else a scheduler's configuration file; else the environment.
+    pub(super) fn of(given: &ArgMatches) -> Result<Self, String> {
+        let mut process = options(PROCESS, given)?;
+        if let Ok(Some(path)) = given.try_get_one::<String>("config") {
+            let (file, _) = yaml::parse(read_named(&OsDisk, Path::new(path))?.as_bytes())?;
+            let text = |part: &str, field: &str| {
+                file[part][field].as_str().filter(|text| !text.is_empty())
+            };
+            if text("leaderElection", "resourceNamespace").is_some_and(|name| name != "kube-system")
+            {
+                return Err(format!(
+                    "{path}: leaderElection.resourceNamespace must be kube-system"
+                ));
+            }
+            process.leader_elect =
+                process.leader_elect.or(file["leaderElection"]["leaderElect"].as_bool());
+            process.lease =
+                process.lease.or(text("leaderElection", "resourceName").map(Into::into));
+            process.kubeconfig =
+                process.kubeconfig.or(text("clientConnection", "kubeconfig").map(Into::into));
+        }
+        process.kubeconfig = process.kubeconfig.or(std::env::var_os("KUBECONFIG").map(Into::into));
+        Ok(process)
+    }
+}
+
 /// Upstream's flags that are accepted and have no meaning here: agents are not throttled.
 const IGNORED: [&str; 4] = ["kube-api-burst", "kube-api-qps", "kube-api-content-type", "v"];
 
@@ -74,9 +109,8 @@ pub(super) fn parse(
 ) -> Result<ArgMatches, clap::Error> {
     let argument = |&[name, value, _]: &Line| {
         let argument = Arg::new(name).long(name).value_name(value);
-        match (name, value) {
-            ("kubeconfig", _) => argument.env("KUBECONFIG").required(true),
-            (_, BOOL) => argument.num_args(0..=1).default_missing_value("true"),
+        match value {
+            BOOL => argument.num_args(0..=1).default_missing_value("true"),
             _ => argument.allow_hyphen_values(true),
         }
     };

@@ -137,7 +137,7 @@ pub(crate) fn run_alone(agent: Agent, words: &[std::ffi::OsString]) -> ExitCode 
 }
 
 fn run(agent: Agent, given: &ArgMatches) -> Result<(), String> {
-    let (process, agents) = (flags::options(PROCESS, given)?, agent.configured(given)?);
+    let (process, agents) = (Process::of(given)?, agent.configured(given)?);
     let level = process.log_level.unwrap_or(LevelFilter::INFO);
     logs::start(&Logs { level, json: None, outputs: Vec::new() })?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
@@ -145,7 +145,8 @@ fn run(agent: Agent, given: &ArgMatches) -> Result<(), String> {
 }
 
 async fn serve(process: Process, mut agents: Agents) -> Result<(), String> {
-    let config = config_of(&process.kubeconfig)?;
+    let config = config_of(&process.kubeconfig.ok_or("--kubeconfig is needed")?)?;
+    agents.lease = process.lease;
     if let Some(options) = &mut agents.controllers {
         options.root_ca = options.root_ca.take().or_else(|| config.authorities.clone());
     }
