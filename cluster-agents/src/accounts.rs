@@ -60,14 +60,13 @@ impl Accounts {
         }
         let token = match self.issue(account).await {
             Err(failure) if failure.kind == FailureKind::NotFound => {
-                rest::exchange(
-                    &self.own,
-                    "POST",
-                    ACCOUNTS,
-                    &json!({"metadata": {"name": account}}),
-                )
-                .await?;
-                self.issue(account).await?
+                let new = json!({"metadata": {"name": account}});
+                match rest::exchange(&self.own, "POST", ACCOUNTS, &new).await {
+                    Err(failure) if failure.kind != FailureKind::AlreadyExists => {
+                        return Err(failure);
+                    }
+                    _ => self.issue(account).await?,
+                }
             }
             issued => issued?,
         };

@@ -15,12 +15,6 @@ use crate::world::World;
 use crate::world::kinds::Key;
 use crate::{Controller, Keys};
 
-/// After a decision that took this long, its key rests for `REST_FACTOR` times as long, up to `REST_MOST`. An owner of
-/// thousands of pods would otherwise look at all of them for the change of each.
-const COSTLY: Duration = Duration::from_micros(300);
-const REST_FACTOR: u32 = 20;
-const REST_MOST: Duration = Duration::from_millis(500);
-
 pub(super) struct Line {
     pub(super) controller: Controller,
     pub(super) writer: Writer,
@@ -84,11 +78,10 @@ impl Line {
         let begun = Instant::now();
         let decision = self.controller.logic.decide(world, key, time);
         let took = begun.elapsed();
-        if took >= COSTLY {
-            self.queue.rest(key, now + (took * REST_FACTOR).min(REST_MOST), now);
-        }
-        if let Some(decided) = self.decided.as_ref().filter(|_| !decision.steps.is_empty()) {
-            decided.observe(took);
+        self.queue.pace.decided(key, took, now);
+        if !decision.steps.is_empty() {
+            self.queue.pace.writes(key, now);
+            self.decided.iter().for_each(|decided| decided.observe(took));
         }
         decision
     }

@@ -16,6 +16,7 @@
 
 mod correlator;
 mod line;
+mod pace;
 mod queue;
 pub(crate) mod recorder;
 mod writer;

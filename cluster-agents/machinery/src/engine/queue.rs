@@ -17,6 +17,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::pace::Pace;
 use crate::action::Next;
 use crate::world::kinds::Key;
 use crate::{BackOff, Rank};
@@ -57,8 +58,7 @@ pub(crate) struct Queue {
     ready: BTreeSet<(Rank, u64, Key)>,
     waiting: BTreeSet<(Duration, Key)>,
     arrivals: u64,
-    /// Keys whose last decision was costly, and until when they are not given again.
-    resting: BTreeMap<Key, Duration>,
+    pub(super) pace: Pace,
 }
 
 impl Queue {
@@ -69,7 +69,7 @@ impl Queue {
             ready: BTreeSet::new(),
             waiting: BTreeSet::new(),
             arrivals: 0,
-            resting: BTreeMap::new(),
+            pace: Pace::default(),
         }
     }
 
@@ -80,7 +80,7 @@ impl Queue {
         if entry.busy {
             entry.dirty = true;
         } else if entry.ready.is_none() {
-            let due = entry.not_before.max(self.resting.get(&key).copied().unwrap_or_default());
+            let due = entry.not_before.max(self.pace.earliest(&key));
             entry.due = due.max(now);
             self.place(key, if due > now { Some(due) } else { None });
         }
@@ -106,7 +106,7 @@ impl Queue {
         let dirty = std::mem::take(&mut entry.dirty);
         entry.not_before = Duration::ZERO;
         let due = match next {
-            Next::Idle | Next::After(_) if dirty => self.resting.get(key).copied().max(Some(now)),
+            Next::Idle | Next::After(_) if dirty => Some(now.max(self.pace.earliest(key))),
             Next::Idle => None,
             Next::After(wait) => Some(now + wait.min(WAIT_MOST)),
             Next::Failed => {
@@ -138,12 +138,6 @@ impl Queue {
         } else {
             Some(Duration::ZERO)
         }
-    }
-
-    /// Changes do not make a key ready before `until`.
-    pub(crate) fn rest(&mut self, key: &Key, until: Duration, now: Duration) {
-        self.resting.retain(|_, until| *until > now);
-        self.resting.insert(key.clone(), until);
     }
 
     /// How many keys are ready.
@@ -255,7 +249,7 @@ mod tests {
     #[test]
     fn changes_of_a_resting_key_are_gathered() {
         let mut queue = queue();
-        queue.rest(&key("a"), ms(20), ms(0));
+        queue.pace.decided(&key("a"), ms(1), ms(0));
         queue.add(key("a"), (0, 0), ms(1));
         assert_eq!(queue.pop(ms(19)), None);
         assert_eq!(queue.pop(ms(20)), Some(key("a")));

@@ -157,7 +157,7 @@ impl World {
         for object in objects {
             self.insert(object, Source::Watch, out);
         }
-        self.tables.rows_mut(kind).seen(revision);
+        self.tables.rows_mut(kind).listed(revision);
         self.synced.insert(kind);
     }
 
@@ -221,6 +221,18 @@ mod tests {
         };
         assert!(list(BTreeSet::from([key.clone()])));
         assert!(!list(BTreeSet::new()));
+    }
+
+    #[test]
+    fn the_cache_does_not_stay_ahead_of_a_restored_server() {
+        let mut world = World::default();
+        world.apply(Delta::Applied(pod("changed", "1", 90)));
+        world.apply(Delta::Applied(pod("lost", "2", 91)));
+        let (objects, unread) = (vec![pod("changed", "1", 5)], BTreeSet::new());
+        world.apply(Delta::Replaced { kind: Kind::Pod, revision: 10, objects, unread });
+        world.apply(Delta::Answered(pod("new", "3", 11)));
+        let versions = world.tables.pods.all().map(|pod| version_of(&pod.metadata));
+        assert_eq!(versions.collect::<Vec<_>>(), [5, 11]);
     }
 
     #[test]

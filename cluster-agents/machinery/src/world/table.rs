@@ -98,7 +98,7 @@ impl<K: Watched> Table<K> {
 pub struct Rows {
     objects: BTreeMap<Key, Object>,
     by_owner: Entries,
-    /// The newest revision of which the watch has told; it never falls.
+    /// The newest revision of which the watch has told; it falls only when the server is restored.
     revision: u64,
     /// Uids of objects that we have deleted, until the watch tells so too.
     deleted: BTreeSet<String>,
@@ -164,12 +164,20 @@ impl Rows {
         self.revision = self.revision.max(revision);
     }
 
+    /// A list at this revision has been taken in; 0 stands for a resource that is not served.
+    pub(super) fn listed(&mut self, revision: u64) {
+        self.revision = if revision == 0 { self.revision } else { revision };
+    }
+
     /// Compares with a complete list at `revision`, and returns the objects that it should have named and did not.
     pub(super) fn missing(&mut self, listed: &[Object], revision: u64) -> Vec<Object> {
         let uids: BTreeSet<&str> = listed.iter().map(Object::uid).collect();
         self.deleted.retain(|uid| uids.contains(uid.as_str()));
-        let is_gone = |object: &&Object| {
-            !uids.contains(object.uid()) && version_of(object.meta()) <= revision
+        // A list that is older than the watch before it is of a server that was restored from a backup.
+        let is_restored = (1..self.revision).contains(&revision);
+        let is_gone = |object: &&Object| match version_of(object.meta()) <= revision {
+            true => !uids.contains(object.uid()),
+            false => is_restored,
         };
         self.all().filter(is_gone).cloned().collect()
     }
