@@ -47,7 +47,12 @@ pub(crate) fn spawn_linked(surroundings: Surroundings, more_flags: &[String]) ->
         controllers: Some(options),
         ..Agents::default()
     };
-    tokio::spawn(kstore_cluster_agents::run(surroundings, agents, pending()));
+    let client = crate::roles::impersonating(surroundings.client);
+    tokio::spawn(kstore_cluster_agents::run(
+        Surroundings { client, ..surroundings },
+        agents,
+        pending(),
+    ));
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program for a terminal")]
 
 mod agents;
+mod roles;
 
 use std::fs;
 use std::path::{Path, PathBuf};
