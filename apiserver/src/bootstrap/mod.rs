@@ -166,9 +166,9 @@ fn hollow_role() -> [Object; 2] {
         "kind": "ClusterRole", "apiVersion": "rbac.authorization.k8s.io/v1",
         "metadata": {"name": HOLLOW},
         "rules": [
-            rule("", &["nodes", "nodes/status", "pods", "pods/status"], &all),
+            rule("", &["nodes", "nodes/status", "pods/status"], &all),
             rule("coordination.k8s.io", &["leases"], &all),
-            rule("", &["namespaces", "configmaps", "secrets"], &["get", "list", "watch"]),
+            rule("", &["pods"], &["get", "list", "watch", "delete"]),
             rule("", &["events"], &["create", "patch", "update"]),
             rule("events.k8s.io", &["events"], &["create", "patch", "update"]),
         ],
