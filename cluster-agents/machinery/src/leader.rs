@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use kstore_kubernetes_client::Client;
 use kstore_kubernetes_types::coordination::{Lease, LeaseSpec};
 use kstore_kubernetes_types::meta::{MicroTime, ObjectMeta};
+use kstore_planted::{Bug, is_planted};
 use tokio::time::Instant;
 use tracing::{debug, info};
 
@@ -76,7 +77,8 @@ pub async fn acquire(surroundings: &Surroundings, name: &str, identity: String) 
                 };
                 let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref());
                 let free = holder.is_none_or(|holder| holder.is_empty() || holder == identity)
-                    || since.elapsed() > duration(&lease);
+                    || since.elapsed() > duration(&lease)
+                    || is_planted(Bug::LeaseStolen);
                 if free
                     && let Ok(lease) =
                         write(client, "PUT", &taken(lease.clone(), &identity, clock.now())).await
@@ -99,6 +101,7 @@ impl Held {
             tokio::time::sleep_until(due.min(Instant::now() + RENEW)).await;
             match tokio::time::timeout_at(due, self.renew()).await {
                 Ok(Renewal::Done | Renewal::Again) if Instant::now() < self.since + GIVE_UP => {}
+                _ if is_planted(Bug::LeaderStays) => std::future::pending().await,
                 _ => return self.name,
             }
         }

@@ -14,6 +14,7 @@ use kstore_agent_machinery::world::index::Index;
 use kstore_agent_machinery::world::kinds::{Kind, Watched as _};
 use kstore_kubernetes_types::meta::LabelSelector;
 use kstore_kubernetes_types::policy::PodDisruptionBudget as Budget;
+use kstore_planted::{Bug, is_planted};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -197,7 +198,7 @@ fn dry_run<'a>(
     node: &'a NodeInfo,
 ) -> Result<Candidate, Rejection> {
     let no_victims = Rejection::unresolvable("No preemption victims found for incoming pod");
-    let priority = filters.cycle.pod.priority;
+    let priority = filters.cycle.pod.priority + i32::from(is_planted(Bug::EqualsPreempted));
     let mut lower: Vec<_> = node.pods.iter().filter(|pod| pod.priority < priority).collect();
     if lower.is_empty() {
         return Err(no_victims);

@@ -28,6 +28,8 @@ tokio::task_local! {
 /// The request behind a write.
 pub(crate) struct Origin {
     pub(crate) process: Arc<Process>,
+    /// The service account of the controller that sent it.
+    pub(crate) account: Option<&'static str>,
     pub(crate) path: String,
     pub(crate) sent: Instant,
     has_failed: AtomicBool,
@@ -42,6 +44,15 @@ impl Origin {
     /// Whether its sender was told of a failure, so that it cannot know of the write.
     pub(crate) fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Relaxed)
+    }
+}
+
+/// The sender, as a column of the trace.
+impl std::fmt::Display for Origin {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:16}", self.process.identity)?;
+        self.account
+            .map_or(Ok(()), |account| write!(f, " [{}]", account.trim_end_matches("-controller")))
     }
 }
 
@@ -80,8 +91,7 @@ impl Network {
             return Ok(Answer { code: 410, body: stream::empty().boxed() });
         }
         let (process, server) = client.simulation.pick(self.ready_servers()).ok_or(Broken)?;
-        let peer =
-            PeerUser { user: user_of(&client, request.extensions().get()), expires: i64::MAX };
+        let peer = PeerUser { user: user_of(&client, origin.account), expires: i64::MAX };
         let answer = kstore_apiserver::http::answer(&server, Some(&peer), request.map(Into::into));
         let response = process.execute(ORIGIN.scope(origin, Box::pin(answer))).await?;
         let code = response.status().as_u16();
@@ -98,12 +108,13 @@ impl Network {
 }
 
 /// The scheduler and each controller have the rights that upstream gives them; all others have all rights.
-fn user_of(client: &Process, actor: Option<&Actor>) -> User {
-    let (name, group) = match (client.role, actor.and_then(|actor| actor.account)) {
+fn user_of(client: &Process, account: Option<&str>) -> User {
+    let (name, group) = match (client.role, account) {
         (Role::Scheduler, _) => ("system:kube-scheduler".to_owned(), None),
         (_, Some(account)) => {
             (service_account_user("kube-system", account), Some("system:serviceaccounts"))
         }
+        (Role::Controllers, None) => ("system:kube-controller-manager".to_owned(), None),
         (_, None) => (client.name.clone(), Some("system:masters")),
     };
     let groups = group.into_iter().chain(["system:authenticated"]).map(str::to_owned).collect();
@@ -145,6 +156,7 @@ impl Connection {
         let Process { simulation, identity, role, .. } = &*self.process;
         let origin = Arc::new(Origin {
             process: Arc::clone(&self.process),
+            account: request.extensions().get::<Actor>().and_then(|actor| actor.account),
             path: request.uri().path().to_owned(),
             sent: Instant::now(),
             has_failed: AtomicBool::new(false),
@@ -163,7 +175,7 @@ impl Connection {
         if method != Method::GET && !code.is_ok_and(|code| code < 400) {
             origin.has_failed.store(true, Ordering::Relaxed);
             let outcome = code.map_or("no answer".to_owned(), |code| code.to_string());
-            simulation.note(format_args!("{identity:16} {method} {path}: {outcome}"));
+            simulation.note(format_args!("{origin} {method} {path}: {outcome}"));
         }
         answer.map_err(|Broken| Error::Broken("the connection broke".to_owned()))
     }

@@ -118,11 +118,9 @@ fn controller_options(cluster: &Cluster) -> Result<ControllerOptions, String> {
     ]);
     let mut options = ControllerOptions::default();
     for (name, value) in flags {
-        let Some(flag) = FLAGS.iter().find(|flag| flag.name == name) else { continue };
+        let flag =
+            FLAGS.iter().find(|flag| flag.name == name).ok_or(format!("no flag --{name}"))?;
         (flag.set)(&mut options, value)?;
-    }
-    if kstore_cluster_agents::controllers::agent(&options).is_err() {
-        options.controllers = "*".into();
     }
     Ok(options)
 }

@@ -26,6 +26,7 @@ use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
 use kstore_kubernetes_types::core::ObjectReference;
 use kstore_kubernetes_types::meta::OwnerReference;
+use kstore_planted::{Bug, is_planted};
 use serde_json::json;
 
 const FOREGROUND: &str = "foregroundDeletion";
@@ -121,7 +122,9 @@ fn judge(world: &World, uid: &str, item: &Item) -> Decision {
     }
     let mut lost = Vec::new();
     for (owner, standing) in owners().zip(&standings).filter(|(_, it)| **it != Standing::Solid) {
-        if let Standing::Absent(paths) = standing {
+        if let Standing::Absent(paths) = standing
+            && !is_planted(Bug::OwnerUnverified)
+        {
             let checks =
                 paths.iter().map(|path| Action::require_gone_at(path.clone(), Some(&owner.uid)));
             actions.extend(checks);

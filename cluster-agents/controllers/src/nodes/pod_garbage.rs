@@ -19,6 +19,7 @@ use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
 use kstore_kubernetes_client::Client;
 use kstore_kubernetes_types::core::{Node, Pod};
+use kstore_planted::{Bug, is_planted};
 use serde_json::{Value, json};
 
 use super::{after, disruption_target, readiness};
@@ -111,7 +112,7 @@ impl PodGarbage {
     }
 
     fn orphaned_pods(&mut self, world: &World, node: &Key, now: Timestamp) -> Decision {
-        if world.count(&PODS_BY_NODE, &node.name) == 0 {
+        if world.count(&PODS_BY_NODE, &node.name) == 0 || is_planted(Bug::StrandedPodsStay) {
             self.quarantine_ends.remove(node);
             return Decision::nothing();
         }

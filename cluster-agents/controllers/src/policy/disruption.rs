@@ -22,6 +22,7 @@ use kstore_kubernetes_types::meta::{IntOrString, LabelSelector, ObjectMeta, Time
 use kstore_kubernetes_types::policy::{
     PodDisruptionBudget as Budget, PodDisruptionBudgetStatus as Status,
 };
+use kstore_planted::{Bug, is_planted};
 
 use crate::conditions;
 use scale::{Fetched, Unknown};
@@ -188,6 +189,7 @@ impl<'a> Census<'a> {
             _ => (0, 0),
         };
         let disrupted = self.evicted().filter(|(_, since)| deadline(since) > self.now);
+        let disrupted = disrupted.filter(|_| !is_planted(Bug::DisruptedForgotten));
         let disrupted: BTreeMap<_, _> =
             disrupted.map(|(pod, since)| (pod.name().to_owned(), since.clone())).collect();
         let is_healthy = |pod: &&Pod| pods::is_ready(pod) && !disrupted.contains_key(pod.name());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use kstore_planted::{Bug, is_planted};
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
@@ -91,6 +92,7 @@ impl Line {
         let (controller, error) = (self.controller.name, &failure.message);
         match failure.kind {
             FailureKind::NamespaceTerminating => return Next::Idle,
+            _ if is_planted(Bug::NeverRetried) => return Next::Idle,
             FailureKind::Other => warn!(controller, %key, error, "will try again"),
             _ => debug!(controller, %key, error, "will try again"),
         }

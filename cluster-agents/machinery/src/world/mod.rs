@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kstore_kubernetes_types::meta::ObjectMeta;
+use kstore_planted::{Bug, is_planted};
 
 pub use change::{Change, Delta};
 pub use table::{Rows, Table};
@@ -105,6 +106,7 @@ impl World {
         let out = &mut changes;
         match delta {
             Delta::Applied(object) => self.insert(object, Source::Watch, out),
+            Delta::Answered(_) if is_planted(Bug::OwnWritesUnseen) => {}
             Delta::Answered(object) => self.insert(object, Source::Answer, out),
             Delta::Deleted(object) => self.remove(&object, out),
             Delta::AnsweredGone { resource, key, uid } => {
@@ -150,7 +152,7 @@ impl World {
     ) {
         for gone in self.tables.rows_mut(kind).missing(&objects, revision) {
             // If an unreadable object were taken for gone, its dependents would be deleted.
-            if !unread.contains(&Key::of(gone.meta())) {
+            if !unread.contains(&Key::of(gone.meta())) && !is_planted(Bug::RelistKeepsDeleted) {
                 self.remove(&gone, out);
             }
         }

@@ -7,6 +7,7 @@ use kstore_agent_machinery::action::{Action, Decision, Next, Outcome, Step};
 use kstore_agent_machinery::rest::{Failure, FailureKind};
 use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::kinds::{Key, Watched as _};
+use kstore_planted::{Bug, is_planted};
 
 use super::{AT_ONCE, Scheduler, Stage, Turn};
 use crate::config::Point;
@@ -86,6 +87,9 @@ impl Scheduler {
             Some(task) => Action::Run(task),
             None => Action::Bind { pod: pod.key.clone(), uid, node },
         };
+        if is_planted(Bug::AssumedUncounted) {
+            self.snapshot.remove_pod(&pod.key);
+        }
         self.set_stage(&pod.key, Stage::Sent { doubt });
         Decision::one(binding.on_success(event))
     }

@@ -15,7 +15,7 @@ use crate::process::Role;
 pub(super) const LAG: Duration = Duration::from_secs(60);
 
 /// A write of the last [`LAG`].
-pub(super) struct PastWrite {
+struct PastWrite {
     committed: Instant,
     origin: Arc<Origin>,
     was_deposed: bool,
@@ -24,8 +24,9 @@ pub(super) struct PastWrite {
 }
 
 impl PastWrite {
-    fn is_blind(&self, role: Role) -> bool {
-        self.origin.process.role == role && (self.was_deposed || self.origin.has_failed())
+    fn is_blind(&self) -> bool {
+        self.origin.process.role == Role::Controllers
+            && (self.was_deposed || self.origin.has_failed())
     }
 }
 
@@ -73,13 +74,19 @@ impl History {
         }
     }
 
-    pub(super) fn was_written_blindly(&self, object: &Object, role: Role) -> bool {
-        self.writes.iter().any(|past| past.is_blind(role) && past.uid == object.uid())
+    pub(super) fn was_written_by_deposed(&self, object: &Object, role: Role) -> bool {
+        let mut deposed = self.writes.iter().filter(|past| past.was_deposed);
+        deposed.any(|past| past.origin.process.role == role && past.uid == object.uid())
+    }
+
+    /// Whether a blind write of a controller went to an object.
+    pub(super) fn was_written_blindly(&self, object: &Object) -> bool {
+        self.writes.iter().any(|past| past.is_blind() && past.uid == object.uid())
     }
 
     /// How many blind writes of controllers went to what an object owns.
     pub(super) fn blind_writes_below(&self, owner: &Object) -> i64 {
-        let blind = self.writes.iter().filter(|past| past.is_blind(Role::Controllers));
+        let blind = self.writes.iter().filter(|past| past.is_blind());
         count(blind.filter(|past| past.owner.as_deref() == Some(owner.uid())))
     }
 

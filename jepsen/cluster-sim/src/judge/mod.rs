@@ -61,6 +61,10 @@ impl Write<'_> {
         self.origin.process.role == role
     }
 
+    fn is_by_account(&self, account: &str) -> bool {
+        self.origin.account == Some(account)
+    }
+
     fn is_by_deposed_leader(&self) -> bool {
         let process = &self.origin.process;
         process
@@ -151,7 +155,7 @@ impl Judge {
         if simulation.trace == Trace::On
             && let Some(what) = trace::describe(before, after)
         {
-            simulation.note(format_args!("{:16} {what}", origin.process.identity));
+            simulation.note(format_args!("{origin} {what}"));
         }
         let write = Write { simulation, origin, before, after, object, objects: &self.objects };
         if !self.checks.is_empty() {

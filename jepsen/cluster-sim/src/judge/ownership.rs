@@ -3,7 +3,6 @@
 use super::history::LAG;
 use super::{Check, History, Write};
 use crate::objects::{Object, count};
-use crate::process::Role;
 
 const FOREGROUND: &str = "foregroundDeletion";
 
@@ -12,13 +11,7 @@ pub(super) struct Ownership;
 impl Check for Ownership {
     fn check(&mut self, write: &Write<'_>, _: &History) {
         let object = write.object;
-        if object.kind() == "ConfigMap" && write.deletes() && write.is_by(Role::Controllers) {
-            check_collected(write);
-        }
-        if write.after.is_some() {
-            return;
-        }
-        if object.kind() == "Namespace" {
+        if object.kind() == "Namespace" && write.after.is_none() {
             let left =
                 count(write.objects.all().filter(|other| other.namespace() == object.name()));
             write.require(
@@ -26,26 +19,24 @@ impl Check for Ownership {
                 left == 0,
                 format_args!("{object} leaves {left} objects"),
             );
-        } else if (object.has_finalizer(FOREGROUND) || object.has_finalizer("orphan"))
-            && write.is_by(Role::Controllers)
-            && !is_in_deleted_namespace(write)
+        }
+        if !write.is_by_account("generic-garbage-collector") {
+            return;
+        }
+        if write.deletes() {
+            let owner = write.objects.owner_of(object);
+            let is_garbage = object.owner().is_some()
+                && owner.is_none_or(|owner| owner.has_finalizer(FOREGROUND));
+            write.require(
+                "only garbage is collected",
+                is_garbage,
+                format_args!("{object} was none"),
+            );
+        } else if write
+            .ends(|owner| owner.has_finalizer(FOREGROUND) || owner.has_finalizer("orphan"))
         {
             check_dependents(write);
         }
-    }
-}
-
-fn is_in_deleted_namespace(write: &Write<'_>) -> bool {
-    write.objects.named("Namespace", "", write.object.namespace()).is_none_or(Object::is_deleting)
-}
-
-/// No controller but the garbage collector has a reason to delete a single ConfigMap.
-fn check_collected(write: &Write<'_>) {
-    let object = write.object;
-    if write.origin.path.ends_with(object.name()) {
-        let owner = write.objects.owner_of(object);
-        let is_garbage = object.owner().is_some() && owner.is_none_or(Object::is_deleting);
-        write.require("only garbage is collected", is_garbage, format_args!("{object} was none"));
     }
 }
 
@@ -57,7 +48,7 @@ fn check_dependents(write: &Write<'_>) {
     write.limit(
         "an owner waits for its dependents",
         count(&left),
-        count(left.iter().filter(|dependent| dependent.created.elapsed() < LAG)),
+        count(left.iter().filter(|dependent| dependent.created.max(owner.created).elapsed() < LAG)),
         format_args!("{owner} leaves {}", left.len()),
     );
 }

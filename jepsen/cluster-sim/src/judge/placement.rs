@@ -36,11 +36,12 @@ impl Check for Placement {
     }
 }
 
+/// A lost answer is no excuse, as it would be for upstream: our scheduler keeps the room of such a binding.
 fn check_capacity(write: &Write<'_>, node: &Object, history: &History) {
     let pod = write.object;
     let excess = (-free_cpu(node, write.objects)).min(requested_cpu(pod));
     let blind = pods_on(node, write.objects)
-        .filter(|pod| history.was_written_blindly(pod, Role::Scheduler));
+        .filter(|pod| history.was_written_by_deposed(pod, Role::Scheduler));
     write.limit(
         "no node is above its capacity",
         excess,

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::{Check, History, Write};
 use crate::objects::{Object, count};
-use crate::process::Role;
 
 #[derive(Default)]
 pub(super) struct Rollouts {
@@ -25,7 +24,7 @@ impl Check for Rollouts {
         let is_disturbed = match kind {
             "Deployment" => growth != 0 || deployment.is_deleting(),
             "ReplicaSet" => write.deletes() && write.object.replicas() > 0,
-            _ => loses_pod && !is_scale_down(write),
+            _ => loses_pod && !write.is_by_account("replicaset-controller"),
         };
         if is_disturbed {
             self.intact.remove(deployment.uid());
@@ -37,15 +36,6 @@ impl Check for Rollouts {
             check_available(write, deployment, history);
         }
     }
-}
-
-/// Whether a pod is deleted by its ReplicaSet: not evicted, preempted, or removed with its namespace.
-fn is_scale_down(write: &Write<'_>) -> bool {
-    let pod = write.object;
-    write.deletes()
-        && write.is_by(Role::Controllers)
-        && write.origin.path.ends_with(pod.name())
-        && pod.condition("DisruptionTarget").is_none()
 }
 
 fn is_complete(write: &Write<'_>, deployment: &Object) -> bool {
@@ -64,7 +54,7 @@ fn check_surge(write: &Write<'_>, deployment: &Object, history: &History) {
     let total: i64 = sets.iter().map(|set| set.replicas()).sum();
     let most = history.most_replicas(deployment)
         + deployment.number("spec.strategy.rollingUpdate.maxSurge");
-    let blind = sets.iter().filter(|set| history.was_written_blindly(set, Role::Controllers));
+    let blind = sets.iter().filter(|set| history.was_written_blindly(set));
     write.limit(
         "a rollout keeps to maxSurge",
         total - most,

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use kstore_agent_machinery::objects::{adoption, pods};
 use kstore_kubernetes_types::core::Pod;
+use kstore_planted::{Bug, is_planted};
 
 use super::back_off::{self, BackOff};
 use super::census::{Census, JobPod, State, Tracking, restarts};
@@ -76,6 +77,7 @@ fn wanted(census: &Census<'_>) -> usize {
     let parallelism = census.job.spec.parallelism.unwrap_or(1);
     let wanted = match census.job.spec.completions {
         _ if is_suspended(census.job) => 0,
+        _ if is_planted(Bug::JobOvershoots) => parallelism,
         Some(completions) => completions.saturating_sub(census.succeeded()).min(parallelism),
         // In a work queue, one success means that the queue is empty: the other pods may finish.
         None if census.succeeded() > 0 => count(census.active()),

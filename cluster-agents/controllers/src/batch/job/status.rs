@@ -9,6 +9,7 @@ use kstore_agent_machinery::world::kinds::Watched;
 use kstore_kubernetes_types::batch::{Job, JobCondition, JobStatus};
 use kstore_kubernetes_types::core::Pod;
 use kstore_kubernetes_types::meta::Time;
+use kstore_planted::{Bug, is_planted};
 
 use super::census::{Census, JobPod, State, Tracking};
 use super::failure_policy::Consequence;
@@ -53,7 +54,9 @@ impl<'a> Update<'a> {
         for (uids, counter) in
             [(&mut uncounted.succeeded, succeeded), (&mut uncounted.failed, failed)]
         {
-            let released = uids.extract_if(.., |uid| !tracked.contains(uid.as_str()));
+            let released = uids.extract_if(.., |uid| {
+                !tracked.contains(uid.as_str()) || is_planted(Bug::JobCountsTwice)
+            });
             *counter = counter.saturating_add(count(released));
         }
     }

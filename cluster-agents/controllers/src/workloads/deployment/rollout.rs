@@ -3,6 +3,7 @@
 
 use kstore_kubernetes_types::apps::{Deployment, ReplicaSet};
 use kstore_kubernetes_types::core::PodTemplateSpec;
+use kstore_planted::{Bug, is_planted};
 
 use kstore_agent_machinery::objects::pods;
 use kstore_agent_machinery::objects::share::{Round, scaled};
@@ -41,6 +42,8 @@ pub(super) fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     let wanted = wanted(deployment);
     let surge = scaled(rolling.and_then(|r| r.max_surge.as_ref()), wanted, Round::Up);
     let missing = scaled(rolling.and_then(|r| r.max_unavailable.as_ref()), wanted, Round::Down);
+    let surge = surge + i32::from(is_planted(Bug::SurgeExceeded));
+    let missing = missing + i32::from(is_planted(Bug::UnavailableExceeded));
     if surge == 0 && missing == 0 { (0, 1) } else { (surge, missing) }
 }
 

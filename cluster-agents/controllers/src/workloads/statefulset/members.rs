@@ -11,6 +11,7 @@ use kstore_kubernetes_types::apps::{
     ControllerRevision, StatefulSet, StatefulSetSpec, StatefulSetStatus,
 };
 use kstore_kubernetes_types::core::Pod;
+use kstore_planted::{Bug, is_planted};
 
 use crate::workloads::availability::Availability;
 use crate::workloads::count;
@@ -73,7 +74,7 @@ impl<'a> Members<'a> {
     }
 
     pub(super) fn is_ordered(&self) -> bool {
-        self.spec.pod_management_policy != "Parallel"
+        self.spec.pod_management_policy != "Parallel" && !is_planted(Bug::OrdinalsUnordered)
     }
 
     pub(super) fn is_rolling(&self) -> bool {
