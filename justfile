@@ -22,6 +22,9 @@ build-cost *args:
 # the simulator: just sim --seeds 20, or just sim --seed 7 to replay one
 sim *args:
     cargo run -p kstore-jepsen --bin sim -- {{args}}
+# the simulator of a Kubernetes cluster: just cluster-sim --seeds 20, --seed 7, --plant all, or scenarios
+cluster-sim *args:
+    cargo run -p kstore-cluster-sim -- {{args}}
 # decoders on changed messages, for long: just fuzz 1000000 7 for a million inputs each, from seed 7
 fuzz inputs="100000" seed="1":
     FUZZ_INPUTS={{inputs}} FUZZ_SEED={{seed}} cargo test --workspace fuzz

@@ -38,7 +38,7 @@ faults! {
     StalledWatch,
     /// Watches break, also in the middle of an event.
     BrokenWatch,
-    /// Watches break and the store compacts, so that they cannot resume.
+    /// Watches break and cannot resume: the store compacts, and servers answer 410.
     ExpiredWatch,
     /// Somebody else writes an object just before a process does.
     Conflict,

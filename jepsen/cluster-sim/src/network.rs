@@ -88,6 +88,8 @@ impl Network {
         let client = Arc::clone(&origin.process);
         let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
         if is_watch && client.is_hit(Fault::ExpiredWatch, 2) {
+            // What happens meanwhile only a new list can tell.
+            client.simulation.delay(5000).await;
             return Ok(Answer { code: 410, body: stream::empty().boxed() });
         }
         let (process, server) = client.simulation.pick(self.ready_servers()).ok_or(Broken)?;

@@ -55,7 +55,7 @@ async fn work_under_faults(cluster: &Arc<Cluster>) {
             return;
         }
         tasks.spawn(user.clone().act());
-        if let Some(fault) = simulation.pick(&faults).filter(|_| simulation.one_in(3)) {
+        if let Some(fault) = simulation.pick(&faults).filter(|_| simulation.one_in(2)) {
             // While the agents react to the user.
             simulation.delay(simulation.one_of([1, 100])).await;
             tasks.spawn(nemesis::inject(Arc::clone(cluster), *fault));

@@ -263,6 +263,10 @@ impl<'a> Play<'a> {
     }
 
     fn compared(&self, section: Section) -> Section {
-        if self.rules.mode == Mode::CompareObjects { section.without_events() } else { section }
+        if self.rules.mode == Mode::CompareObjects {
+            section.without_traces_of_kills()
+        } else {
+            section
+        }
     }
 }

@@ -48,9 +48,15 @@ pub(crate) fn parse(text: &str) -> BTreeMap<String, Recording> {
 }
 
 impl Section {
-    pub(crate) fn without_events(mut self) -> Self {
-        self.0.retain(|line| !line.starts_with("Event "));
-        self
+    /// Leaves out what a kill changes, on upstream too: events are lost, and a deployment controller that dies
+    /// between creating a ReplicaSet and saying so reports that it has found one.
+    pub(crate) fn without_traces_of_kills(self) -> Self {
+        let objects = self.0.into_iter().filter(|line| !line.starts_with("Event "));
+        let as_created = |line: String| {
+            line.replace("FoundNewReplicaSet", "NewReplicaSetCreated")
+                .replace("Found new replica set", "Created new replica set")
+        };
+        Self(objects.map(as_created).collect())
     }
 
     fn lines_not_in(&self, other: &Self) -> Vec<&str> {
