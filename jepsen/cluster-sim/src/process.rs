@@ -113,7 +113,9 @@ impl Process {
     }
 
     pub(crate) fn afflict(&self, fault: Fault, duration: Duration) {
-        lock(&self.state).faults.insert(fault, Instant::now() + duration);
+        let end = Instant::now() + duration;
+        // A fault never ends sooner than it was going to: tasks sleep until then.
+        lock(&self.state).faults.entry(fault).and_modify(|old| *old = end.max(*old)).or_insert(end);
     }
 
     /// When its latest fault of a kind ends, or has ended.

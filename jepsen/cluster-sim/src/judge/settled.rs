@@ -1,4 +1,4 @@
-//! The end state: what must be true of each object some time after the last fault. Nothing is excused here.
+//! The end state: what must be true of each object some time after the last fault. No fault excuses anything here.
 
 use super::placement::fits;
 use crate::objects::{Object, Objects, count, list, text};
@@ -54,6 +54,7 @@ fn pod(pod: &Object, objects: &Objects) -> Verdict {
             "has ended and keeps a finalizer",
         );
     }
+    require(pod.condition("PodScheduled").is_some(), "has a node but says that it has none")?;
     require(pod.is_ready(), "is not ready")
 }
 
@@ -94,13 +95,18 @@ fn replicated(owner: &Object, objects: &Objects) -> Verdict {
 }
 
 fn daemon_set(set: &Object, objects: &Objects) -> Verdict {
-    let pods = active_pods(set, objects);
+    let mut pods = active_pods(set, objects);
     let covered = sorted(pods.iter().map(|pod| pod.node().unwrap_or_default()));
     require(
         covered == sorted(objects.of_kind("Node").map(Object::name)),
         &format!("has pods on {covered:?}"),
     )?;
     require_number(set, "status.numberReady", count(&pods))?;
+    // As on upstream, an orphan of an earlier set counts as updated if its template generation happens to be this one's.
+    let generation = &set.at("metadata.annotations")["deprecated.daemonset.template.generation"];
+    pods.retain(|pod| {
+        pod.created > set.created || pod.at("metadata.labels.pod-template-generation") != generation
+    });
     require_rolled_out(set, &pods)
 }
 
