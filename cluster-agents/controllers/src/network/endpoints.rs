@@ -55,14 +55,18 @@ impl Logic for EndpointsLogic {
 
     fn decide(&mut self, world: &World, key: &Key, _: Timestamp) -> Decision {
         let existing = world.tables.endpoints.find(key).map(|endpoints| &**endpoints);
-        let action = match world.tables.services.find(key) {
-            None => existing.filter(|endpoints| !is_lock(endpoints)).map(Action::delete),
-            Some(service) => {
-                Selection::of(service).and_then(|selection| write(world, selection, existing))
-            }
+        let Some(service) = world.tables.services.find(key) else {
+            return existing.filter(|it| !is_lock(it)).map_or_else(Decision::nothing, delete);
         };
+        let action = Selection::of(service).and_then(|selection| write(world, selection, existing));
         action.map_or_else(Decision::nothing, Decision::one)
     }
+}
+
+/// Asks the server first: the cache of services may lag, and nobody would restore what a user has written.
+fn delete(endpoints: &Endpoints) -> Decision {
+    let has_no_service = Action::require_gone(Kind::Service, &endpoints.key(), None);
+    Decision::all(vec![has_no_service, Action::delete(endpoints)])
 }
 
 fn write(world: &World, selection: Selection<'_>, existing: Option<&Endpoints>) -> Option<Action> {

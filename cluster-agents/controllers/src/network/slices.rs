@@ -25,6 +25,9 @@ use super::subsets::{Port, Ports};
 const SERVICE_NAME: &str = "kubernetes.io/service-name";
 const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 
+/// Slices that one decision writes; their changes bring the next one. Each has a copy of its owner's labels.
+pub(super) const WRITES_MOST: usize = 100;
+
 pub(super) static BY_SERVICE: Index<EndpointSlice> = Index {
     name: "slices by service",
     kind: Kind::EndpointSlice,
@@ -149,6 +152,9 @@ impl Packer<'_> {
                 draft.existing = spare.extract_if(.., |slice| slice.address_type == shape.0).next();
             }
             actions.extend(self.write(shape, &draft));
+            if actions.len() == WRITES_MOST {
+                return actions;
+            }
         }
         actions.extend(spare.into_iter().chain(foreign).map(Action::delete));
         actions

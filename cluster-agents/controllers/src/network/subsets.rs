@@ -7,6 +7,9 @@ use kstore_kubernetes_types::core::{EndpointAddress, EndpointPort, EndpointSubse
 /// Pairs of a port and an address. Subsets with more are left as they are, since the work grows with that product.
 const PAIRS_MOST: usize = 100_000;
 
+/// Subsets are also left as they are if the canonical form has more than these, since each may copy an address.
+const SUBSETS_MOST: usize = 100;
+
 /// A port of endpoints, in a form that can be sorted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Port<'a> {
@@ -108,6 +111,9 @@ pub(super) fn repack(subsets: &[EndpointSubset]) -> Vec<EndpointSubset> {
     let mut by_members: BTreeMap<Members<'_>, Ports<'_>> = BTreeMap::new();
     for (port, members) in by_port {
         by_members.entry(members).or_default().extend(port);
+    }
+    if by_members.len() > SUBSETS_MOST {
+        return subsets.to_vec();
     }
     let mut groups = Vec::from_iter(by_members);
     groups.sort_by(|(_, one), (_, other)| one.cmp(other));

@@ -144,3 +144,26 @@ fn a_pod_that_reports_only_its_primary_ip_is_an_endpoint() {
     server.settle(&mut [endpointslice::controller(10)]);
     assert_eq!(sizes(&server), [1]);
 }
+
+#[test]
+fn endpoints_are_not_deleted_because_the_cache_lacks_their_service() {
+    let mut server = Server::with([json!({"kind": "Endpoints", "metadata": {"name": "manual"}})]);
+    let service = json!({"metadata": {"name": "manual"}});
+    server.answers.insert("/api/v1/namespaces/default/services/manual".into(), service);
+    server.settle(&mut [endpoints::controller()]);
+    assert!(server.find("Endpoints", "manual").is_some());
+}
+
+#[test]
+fn many_subsets_are_not_mirrored_in_memory_all_at_once() {
+    let mut server = cluster();
+    let controllers = &mut [mirroring::controller(10)];
+    server.patch("Service", "web", &json!({"spec": {"selector": null}}));
+    let subset =
+        |at| json!({"addresses": [{"ip": format!("10.0.0.{at}")}], "ports": [{"port": at}]});
+    let subsets = Value::from_iter((1..=250).map(subset));
+    server.put(json!({"kind": "Endpoints", "metadata": {"name": "web"}, "subsets": subsets}));
+    assert_eq!(server.round(controllers), slices::WRITES_MOST);
+    server.settle(controllers);
+    assert_eq!(sizes(&server), [1; 250]);
+}

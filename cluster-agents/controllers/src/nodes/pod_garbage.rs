@@ -9,15 +9,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kstore_agent_machinery::action::{Action, Decision, Deletion, Next, Part, Step, Task};
+use kstore_agent_machinery::action::{Action, Decision, Deletion, Next, Part, Step};
 use kstore_agent_machinery::objects::lookup::PODS_BY_NODE;
 use kstore_agent_machinery::objects::{nodes, pods};
-use kstore_agent_machinery::rest::{self, Failure, FailureKind};
+use kstore_agent_machinery::rest::FailureKind;
 use kstore_agent_machinery::world::index::Index;
 use kstore_agent_machinery::world::kinds::{Key, Kind, Object, Watched};
 use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
-use kstore_kubernetes_client::Client;
 use kstore_kubernetes_types::core::{Node, Pod};
 use kstore_planted::{Bug, is_planted};
 use serde_json::{Value, json};
@@ -125,17 +124,9 @@ impl PodGarbage {
             fail_or_delete(pod, Some(disruption_target(pod, "DeletionByPodGC", message, now)))
         });
         let mut decision = each(writes.collect());
-        let check = Task::new("require absent", Node::resource().path_of(node), require_absent);
-        decision.steps.insert(0, Action::Run(check).into());
+        // The cache of nodes may lag behind that of pods.
+        decision.steps.insert(0, Action::require_gone(Kind::Node, node, None).into());
         decision
-    }
-}
-
-/// Asks the server, because the cache of nodes may lag behind that of pods.
-async fn require_absent(client: Client, path: String) -> Result<(), Failure> {
-    match rest::metadata(&client, &path).await? {
-        None => Ok(()),
-        Some(_) => Err(Failure::conflict(format!("{path} exists"))),
     }
 }
 
@@ -162,8 +153,10 @@ fn is_evicted(pod: &Pod) -> bool {
 fn fail_or_delete(pod: &Pod, condition: Option<Value>) -> Option<Action> {
     if pods::is_finished(pod) {
         let at_once = Deletion { grace_seconds: Some(0), ..Deletion::default() };
-        return (pod.metadata.deletion_grace_period_seconds != Some(0))
-            .then(|| Action::delete_with(pod, at_once));
+        // An API server that dies during a deletion leaves a pod with no grace period and no finalizers.
+        let is_held = pod.metadata.deletion_grace_period_seconds == Some(0)
+            && pod.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
+        return (!is_held).then(|| Action::delete_with(pod, at_once));
     }
     let mut patch = json!({
         "metadata": {"resourceVersion": pod.metadata.resource_version},

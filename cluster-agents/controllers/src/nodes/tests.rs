@@ -168,3 +168,13 @@ fn pod_cidrs_avoid_services_other_nodes_and_unanswered_patches() {
     run_for(1, &mut server, controllers);
     assert_eq!(ranges(&server, "b"), json!(["10.0.2.0/24", "fd80:0:0:1::/64"]));
 }
+
+#[test]
+fn a_half_deleted_pod_of_a_missing_node_does_not_stay_for_ever() {
+    let mut pod = pod("p", "Failed");
+    pod["metadata"]["deletionTimestamp"] = json!("2020-01-01T00:00:00Z");
+    pod["metadata"]["deletionGracePeriodSeconds"] = json!(0);
+    let mut server = Server::with([pod]);
+    run_for(40, &mut server, &mut [pod_garbage::controller(0)]);
+    assert_eq!(server.find("Pod", "p"), None);
+}

@@ -9,16 +9,18 @@
 //!
 //! Invariant: a volume leaves `volumesAttached` before it is detached, by a write that is guarded by the version of the
 //! node in which it was not in use. So a kubelet cannot mount it in between.
+//! Invariant: after a creation of an attachment has failed, nothing is done until the cache has that attachment or the
+//! server has denied it. Else a lost answer would put the volume on two nodes.
 
 mod disk;
 
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use kstore_agent_machinery::action::{Action, Decision, Next, Part};
+use kstore_agent_machinery::action::{Action, Decision, Next, Outcome, Part};
 use kstore_agent_machinery::objects::nodes;
 use kstore_agent_machinery::objects::volumes::Terms;
-use kstore_agent_machinery::world::kinds::{Key, Watched as _};
+use kstore_agent_machinery::world::kinds::{Key, Kind, Watched as _};
 use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
 use kstore_kubernetes_types::core::{AttachedVolume, Node, PersistentVolume, Pod};
@@ -38,6 +40,7 @@ pub(super) fn controller(options: &ControllerOptions) -> Controller {
     let logic = AttachDetach {
         unmount_timeout: (!options.disable_force_detach_on_timeout).then_some(UNMOUNT_TIMEOUT),
         waits: BTreeMap::new(),
+        unconfirmed: BTreeMap::new(),
     };
     disk::declare(Controller::with_state("persistentvolume-attach-detach-controller", logic))
         .writers(16)
@@ -47,6 +50,8 @@ struct AttachDetach {
     unmount_timeout: Option<SignedDuration>,
     /// By volume and node.
     waits: BTreeMap<Key, BTreeMap<String, Wait>>,
+    /// By volume, the attachments that may have been created though the cache lacks them.
+    unconfirmed: BTreeMap<Key, Keys>,
 }
 
 /// What a volume waits for on one node.
@@ -70,7 +75,7 @@ impl Logic for AttachDetach {
     fn decide(&mut self, world: &World, key: &Key, now: Timestamp) -> Decision {
         let before = self.waits.remove(key).unwrap_or_default();
         let Some(disk) = Disk::find(world, &key.name) else { return Decision::nothing() };
-        let (mut actions, mut waits) = (Vec::new(), BTreeMap::new());
+        let (mut actions, mut waits) = (self.check_unconfirmed(world, key, &disk), BTreeMap::new());
         for site in &disk.sites {
             let waited = before.get(site.name).copied();
             let (more, wait) = if site.pods.is_empty() {
@@ -91,9 +96,29 @@ impl Logic for AttachDetach {
         }
         Decision::all(actions).then(next)
     }
+
+    fn finished(&mut self, _: &World, key: &Key, outcome: Outcome, _: &mut Keys) {
+        if outcome.failure.is_none() {
+            self.unconfirmed.remove(key);
+        }
+    }
 }
 
 impl AttachDetach {
+    /// Asks the server about earlier creations that failed, and notes the one that is about to be sent.
+    fn check_unconfirmed(&mut self, world: &World, key: &Key, disk: &Disk<'_>) -> Vec<Action> {
+        let mut unconfirmed = self.unconfirmed.remove(key).unwrap_or_default();
+        unconfirmed.retain(|sent| world.tables.volume_attachments.find(sent).is_none());
+        let is_absent = |sent| Action::require_gone(Kind::VolumeAttachment, sent, None);
+        let checks = unconfirmed.iter().map(is_absent).collect();
+        let next = disk.holder().filter(|holder| holder.attachment.is_none());
+        unconfirmed.extend(next.map(|site| Key::new("", &disk.attachment_name(site.name))));
+        if !unconfirmed.is_empty() {
+            self.unconfirmed.insert(key.clone(), unconfirmed);
+        }
+        checks
+    }
+
     fn detach(
         &self,
         disk: &Disk<'_>,

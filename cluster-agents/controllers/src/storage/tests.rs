@@ -1,10 +1,14 @@
 //! What scenarios cannot show: caches that lag, long waits, and a controller that is off by default.
 
+use kstore_agent_machinery::rest::Failure;
 use kstore_agent_testing::Server;
 use serde_json::{Value, json};
 
 use super::{attach_detach, binder, protection, selinux};
 use crate::ControllerOptions;
+
+const ATTACHMENT_TO_N: &str =
+    "csi-9072ed11cc1acb5fa433a877ff339b6311d013f33bddd1d0092711a8ace5b16d";
 
 fn claim() -> Value {
     json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data", "uid": "1"},
@@ -112,6 +116,24 @@ fn pods_with_different_selinux_levels_are_both_told_once() {
 fn an_attachment_has_the_name_that_kubelets_compute() {
     let mut server = Server::with([claim(), volume(), node("n"), pod("a", "n")]);
     server.settle(&mut [attach_detach::controller(&ControllerOptions::default())]);
-    let name = "csi-9072ed11cc1acb5fa433a877ff339b6311d013f33bddd1d0092711a8ace5b16d";
-    assert!(server.find("VolumeAttachment", name).is_some());
+    assert!(server.find("VolumeAttachment", ATTACHMENT_TO_N).is_some());
+}
+
+#[test]
+fn a_lost_answer_does_not_attach_a_volume_to_two_nodes() {
+    let controllers = &mut [attach_detach::controller(&ControllerOptions::default())];
+    let mut server = Server::with([claim(), volume(), node("m"), node("n"), pod("a", "n")]);
+    server.refuse = |_| Some(Failure::other("timeout"));
+    server.settle(controllers);
+    server.refuse = |_| None;
+    let path = format!("/apis/storage.k8s.io/v1/volumeattachments/{ATTACHMENT_TO_N}");
+    server.answers.insert(path, json!({"metadata": {"name": ATTACHMENT_TO_N}}));
+    server.put(pod("b", "m"));
+    server.settle(controllers);
+    assert!(attachments(&server).is_empty());
+
+    server.answers.clear();
+    server.advance(1);
+    server.settle(controllers);
+    assert_eq!(attachments(&server), ["m"]);
 }

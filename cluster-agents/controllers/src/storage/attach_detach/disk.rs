@@ -135,7 +135,7 @@ impl<'a> Disk<'a> {
     }
 
     /// The name under which kubelets look for the attachment.
-    fn attachment_name(&self, node: &str) -> String {
+    pub(super) fn attachment_name(&self, node: &str) -> String {
         let hash = digest(&SHA256, [self.handle, self.driver, node].concat().as_bytes());
         hash.as_ref().iter().fold("csi-".to_owned(), |name, byte| name + &format!("{byte:02x}"))
     }
