@@ -38,10 +38,10 @@ impl Tally {
     }
 
     fn add(&mut self, cycle: &Cycle<'_>, term: &Term, counts: &[(NodeId, i64)], factor: i64) {
-        let key = &term.spec.topology_key;
+        let key = cycle.snapshot.topology_key(&term.spec.topology_key);
         let at = self.positions.get(key).copied().unwrap_or(self.keys.len());
         if at == self.keys.len() {
-            self.positions.insert(key.clone(), at);
+            self.positions.insert(key.to_owned(), at);
             self.keys.push(self.topologies.counts(cycle.snapshot, key, "", |_| true));
         }
         self.total += self.keys[at].add(counts, factor);
@@ -184,7 +184,7 @@ impl Plugin for InterPodAffinity {
         self.wants_itself = wants(world, pod, pod);
         for term in terms(pod, Role::RequiredAffinity) {
             // Terms with the same key would count the same pods.
-            if !self.wanted.positions.contains_key(&term.spec.topology_key) {
+            if !self.wanted.positions.contains_key(snapshot.topology_key(&term.spec.topology_key)) {
                 self.wanted.add_pods(cycle, term, 1, |other| wants(world, pod, other));
             }
         }

@@ -14,6 +14,9 @@ use crate::rejection::{Code, Reasons, insufficient};
 use crate::snapshot::resources::{PODS, Resources};
 use crate::snapshot::{NodeInfo, PodInfo, node};
 
+/// The resources that one rejection names. A pod may request thousands, and every node is rejected.
+const REASONS_MOST: usize = 32;
+
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 struct Args {
@@ -67,6 +70,9 @@ impl NodeResourcesFit {
                 texts.push(insufficient(name));
                 if amount > has {
                     code = Code::Unresolvable;
+                }
+                if texts.len() == REASONS_MOST {
+                    break;
                 }
             }
         }

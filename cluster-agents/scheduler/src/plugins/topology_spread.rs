@@ -154,6 +154,17 @@ impl PodTopologySpread {
         chosen
     }
 
+    /// Those of this cycle's pod. Of the constraints whose key no node has, the first stands for all.
+    fn effective_constraints(&self, cycle: &Cycle<'_>, action: &str) -> Vec<Constraint> {
+        let mut constraints = self.constraints(cycle.world, cycle.pod, action);
+        let mut is_first = true;
+        constraints.retain(|one| {
+            !cycle.snapshot.topology_key(&one.topology_key).is_empty()
+                || std::mem::take(&mut is_first)
+        });
+        constraints
+    }
+
     /// Counts pods for `constraint`, on the nodes that have the keys of all of `required`.
     fn count(
         &mut self,
@@ -194,7 +205,7 @@ impl PodTopologySpread {
     /// How crowded the domains of each node are; `None` if it lacks a required key. A pod weighs
     /// more in a topology of many domains.
     fn crowding(&mut self, cycle: &Cycle<'_>, nodes: &[&NodeInfo]) -> Vec<Option<i64>> {
-        let soft = self.constraints(cycle.world, cycle.pod, SOFT);
+        let soft = self.effective_constraints(cycle, SOFT);
         if soft.is_empty() {
             return Vec::new();
         }
@@ -240,7 +251,7 @@ impl Plugin for PodTopologySpread {
     }
 
     fn pre_filter(&mut self, cycle: &Cycle<'_>) -> PreFilter {
-        let hard = self.constraints(cycle.world, cycle.pod, HARD);
+        let hard = self.effective_constraints(cycle, HARD);
         self.limits.clear();
         for constraint in &hard {
             let counts = self.count(cycle, constraint, &hard);

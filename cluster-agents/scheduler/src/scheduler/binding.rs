@@ -72,7 +72,11 @@ impl Scheduler {
             // It tells autoscalers, and the scheduler after a restart, where the pod is going.
             let nomination = writes::nomination(&turn.pod, Some(node.name())).map(Step::One);
             self.waiting.hold(&turn.pod, [id].into());
-            self.set_stage(&turn.pod.key, Stage::Reserved { ready });
+            if let Some(pending) = self.pending.get_mut(&turn.pod.key) {
+                let read_back = steps.iter().filter(|step| matches!(step, Step::Finally(_)));
+                pending.read_back = read_back.cloned().collect();
+                pending.stage = Stage::Reserved { ready };
+            }
             return Decision { steps: nomination.into_iter().chain(steps).collect(), next };
         }
         self.bind(turn, None)
@@ -108,7 +112,14 @@ impl Scheduler {
                 let error =
                     plugin_error(point, self.framework.plugins[id].row.name, &failure.message);
                 pending.error = (failure.kind != FailureKind::Conflict).then_some(error);
-                self.release(world, key);
+                if failure.is_ambiguous() && !pending.read_back.is_empty() {
+                    pending.stage = Stage::Withdrawing;
+                } else {
+                    self.release(world, key);
+                }
+            }
+            (Stage::Withdrawing, None | Some(Failure { kind: FailureKind::NotFound, .. })) => {
+                self.release(world, key)
             }
             (Stage::Sent { .. }, None) => pending.stage = Stage::Bound,
             (Stage::Sent { doubt }, Some(failure)) => {

@@ -56,7 +56,14 @@ impl Scheduler {
             self.pending_changed(world, &old, pod);
         } else if let Some(profile) = self.framework.profiles.get(pod.scheduler_name()).cloned() {
             let (stage, advice) = (Stage::Queued, Advice::default());
-            let pending = Pending { pod: pod.clone(), profile, stage, advice, error: None };
+            let pending = Pending {
+                pod: pod.clone(),
+                profile,
+                stage,
+                advice,
+                error: None,
+                read_back: Vec::new(),
+            };
             self.pending.insert(pod.key.clone(), pending);
             self.nominate(world, pod, pod.written_nomination());
             self.waiting.wake(&pod.key);
@@ -81,7 +88,7 @@ impl Scheduler {
     fn confirm(&mut self, world: &World, pod: &Arc<PodInfo>, node: &str) {
         let Some(pending) = self.pending.get(&pod.key) else { return };
         let is_ours = self.snapshot.node_of(&pod.key) == Some(node)
-            && !matches!(pending.stage, Stage::Reserved { .. });
+            && !matches!(pending.stage, Stage::Reserved { .. } | Stage::Withdrawing);
         if !is_ours {
             return self.pod_gone(world, &pod.key);
         }

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kstore_agent_machinery::action::{Action, Decision, Next, Outcome};
+use kstore_agent_machinery::action::{Action, Decision, Next, Outcome, Step};
 use kstore_agent_machinery::metrics::Metrics;
 use kstore_agent_machinery::objects::pods;
 use kstore_agent_machinery::world::kinds::Key;
@@ -54,6 +54,8 @@ enum Stage {
     Reserved {
         ready: usize,
     },
+    /// A plugin's write has an unknown outcome. The reservation stays until `read_back` has been answered.
+    Withdrawing,
     /// The binding is on its way. `doubt` is when an earlier one last ended with an unknown outcome.
     Sent {
         doubt: Option<Timestamp>,
@@ -72,6 +74,8 @@ struct Pending {
     advice: Advice,
     /// A failure that has yet to be written into the pod's status.
     error: Option<String>,
+    /// The `Finally` steps of a plugin's last write, which show the world what became of it.
+    read_back: Vec<Step>,
 }
 
 /// What one decision is about.
@@ -164,7 +168,8 @@ impl Logic for Scheduler {
         let Some(pending) = self.pending.get_mut(key) else { return Decision::nothing() };
         self.waiting.let_go(key);
         let turn = Turn { world, pod: pending.pod.clone(), profile: pending.profile.clone(), now };
-        if let Some(error) = pending.error.take()
+        if pending.stage != Stage::Withdrawing
+            && let Some(error) = pending.error.take()
             && let Some(status) = writes::unscheduled(&turn.pod, SCHEDULER_ERROR, &error, None, now)
         {
             let event = writes::failed_scheduling(&turn.pod, &error);
@@ -174,6 +179,7 @@ impl Logic for Scheduler {
         match pending.stage {
             Stage::Queued => self.attempt(&turn, advice),
             Stage::Reserved { ready } => self.prepare(&turn, ready),
+            Stage::Withdrawing => Decision { steps: pending.read_back.clone(), next: Next::Failed },
             Stage::InDoubt { since } => self.bind(&turn, Some(since)),
             Stage::Consulting | Stage::Sent { .. } | Stage::Bound => Decision::nothing(),
         }

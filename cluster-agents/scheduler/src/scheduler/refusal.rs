@@ -75,7 +75,9 @@ impl Scheduler {
         node: &str,
     ) -> Option<Action> {
         let pending = self.pending.get_mut(&victim.key);
-        let pending = pending.filter(|pending| matches!(pending.stage, Stage::Reserved { .. }))?;
+        let pending = pending.filter(|pending| {
+            matches!(pending.stage, Stage::Reserved { .. } | Stage::Withdrawing)
+        })?;
         pending.error = Some(format!("preempted by {}", preemption::NAME));
         self.release(turn.world, &victim.key);
         self.waiting.wake(&victim.key);

@@ -40,6 +40,27 @@ pub(crate) struct Snapshot {
     placed: BTreeMap<Key, (Arc<PodInfo>, String)>,
     nominations: BTreeMap<Key, String>,
     censuses: Censuses,
+    label_keys: LabelKeys,
+}
+
+/// How many nodes have a label of each key.
+#[derive(Debug, Default)]
+struct LabelKeys(BTreeMap<String, usize>);
+
+impl LabelKeys {
+    fn add(&mut self, node: &Node) {
+        for (key, _) in node.metadata.labels.iter().flatten() {
+            *self.0.entry(key.clone()).or_default() += 1;
+        }
+    }
+
+    fn remove(&mut self, node: &Node) {
+        for (key, _) in node.metadata.labels.iter().flatten() {
+            if let Some((key, count @ 2..)) = self.0.remove_entry(key) {
+                self.0.insert(key, count - 1);
+            }
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -102,6 +123,12 @@ impl Snapshot {
         !self.nominations.is_empty()
     }
 
+    /// The key itself, or the empty one for all keys that no node has. A pod may name thousands of
+    /// those, and each distinct key costs a pass over all nodes.
+    pub(crate) fn topology_key<'a>(&self, key: &'a str) -> &'a str {
+        if self.label_keys.0.contains_key(key) { key } else { "" }
+    }
+
     /// Groups of pods, among which are all that `selector` matches in `namespaces` (or anywhere).
     pub(crate) fn pod_groups(
         &self,
@@ -127,6 +154,8 @@ impl Snapshot {
         let info = &mut self.nodes[id.0];
         let differs = !node::offers_the_same(&info.node, &node);
         if differs {
+            self.label_keys.remove(&info.node);
+            self.label_keys.add(&node);
             self.generation += 1;
             info.generation = self.generation;
         }
@@ -136,6 +165,7 @@ impl Snapshot {
 
     /// A hash of its name gives the node a position; the node that had it moves to the end.
     fn add_node(&mut self, node: Arc<Node>) {
+        self.label_keys.add(&node);
         let last = NodeId(self.nodes.len());
         let id = NodeId(Tag::of(node.name()).below(last.0 + 1));
         let mut info = self.absent.remove(node.name()).unwrap_or_default();
@@ -150,6 +180,7 @@ impl Snapshot {
     pub(crate) fn remove_node(&mut self, id: NodeId) {
         let name = self.node(id).name().to_owned();
         let last = NodeId(self.nodes.len() - 1);
+        self.label_keys.remove(&self.nodes[id.0].node);
         self.unlink(id);
         self.relocate(last, id);
         self.order.pop();

@@ -97,10 +97,14 @@ pub(crate) fn requests(pod: &Pod) -> Resources {
     let mut starting = Resources::default();
     for container in spec.init_containers.iter().flatten() {
         let mut own = container_requests(pod, container);
-        own.add(&total);
-        starting.raise(&own);
         if pods::is_sidecar(container) {
-            total = own;
+            total.add(&own);
+        } else {
+            // The sidecars' other resources stay in the total anyway.
+            let scalars =
+                own.scalars.keys().map(|name| (name.clone(), total.scalar(name))).collect();
+            own.add(&Resources { scalars, ..total });
+            starting.raise(&own);
         }
     }
     for container in &spec.containers {

@@ -1,6 +1,6 @@
 //! Bindings that fail, and the room that pods keep meanwhile.
 
-use kstore_agent_machinery::action::Action;
+use kstore_agent_machinery::action::{Action, Part};
 use kstore_agent_machinery::rest::Failure;
 use kstore_agent_testing::node;
 use serde_json::json;
@@ -85,4 +85,31 @@ fn many_preemptors_take_a_node_each_and_are_bound_when_their_victims_have_gone()
     cluster.settle();
     assert!(names.iter().all(|name| !cluster.node_of(&format!("high-{name}")).is_empty()));
     assert_eq!(cluster.server.events.len(), 3 * names.len(), "failed, preempted, scheduled");
+}
+
+#[test]
+fn a_device_whose_allocation_is_in_doubt_goes_to_no_other_claim() {
+    let mut cluster = Cluster::new([
+        node("a", "2"),
+        json!({"kind": "DeviceClass", "metadata": {"name": "any"}}),
+        json!({"kind": "ResourceSlice", "metadata": {"name": "s"}, "spec": {"driver": "d", "allNodes": true,
+            "pool": {"name": "p", "resourceSliceCount": 1}, "devices": [{"name": "only"}]}}),
+    ]);
+    cluster.server.refuse = |action| match action {
+        Action::Replace { target, part: Part::Status, .. } | Action::Refresh(target) => {
+            (target.key.name == "first").then(|| Failure::other("timeout"))
+        }
+        _ => None,
+    };
+    for name in ["first", "second"] {
+        cluster.server.put(json!({"kind": "ResourceClaim", "metadata": {"name": name},
+            "spec": {"devices": {"requests": [{"name": "r", "exactly": {"deviceClassName": "any"}}]}}}));
+        let spec = json!({"resourceClaims": [{"name": "c", "resourceClaimName": name}]});
+        assert_eq!(cluster.schedule(pod(name, "1", spec)), "");
+        cluster.wait(1);
+    }
+    cluster.server.refuse = |_| None;
+    cluster.wait(1);
+    cluster.wait(1);
+    assert_eq!(cluster.node_of("first") + &cluster.node_of("second"), "a");
 }

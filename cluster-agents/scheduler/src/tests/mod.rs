@@ -4,6 +4,7 @@ mod binding;
 mod churn;
 mod configuration;
 mod extenders;
+mod huge_pods;
 
 use kstore_agent_machinery::Controller;
 use kstore_agent_machinery::metrics::Metrics;
