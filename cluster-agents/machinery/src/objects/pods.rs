@@ -120,17 +120,18 @@ pub struct HostPort {
 const ANY_ADDRESS: &str = "0.0.0.0";
 
 impl HostPort {
-    /// Whether two pods cannot have these on one node.
-    pub fn clashes(&self, other: &Self) -> bool {
-        self.port == other.port
-            && self.protocol == other.protocol
-            && (self.address == other.address
-                || self.address == ANY_ADDRESS
-                || other.address == ANY_ADDRESS)
+    /// Whether it cannot be on one node with these ports, which are sorted.
+    pub fn clashes(&self, taken: &[Self]) -> bool {
+        let number = (self.port, &self.protocol);
+        let taken = &taken[taken.partition_point(|other| (other.port, &other.protocol) < number)..];
+        let same = &taken[..taken.partition_point(|other| (other.port, &other.protocol) == number)];
+        let has =
+            |address: &str| same.binary_search_by_key(&address, |other| &other.address).is_ok();
+        has(&self.address) || has(ANY_ADDRESS) || self.address == ANY_ADDRESS && !same.is_empty()
     }
 }
 
-/// The ports of its node that a pod takes.
+/// The ports of its node that a pod takes, sorted.
 pub fn host_ports(pod: &Pod) -> Vec<HostPort> {
     let Some(spec) = &pod.spec else { return Vec::new() };
     let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
@@ -144,7 +145,9 @@ pub fn host_ports(pod: &Pod) -> Vec<HostPort> {
             address: address.unwrap_or(ANY_ADDRESS).to_owned(),
         })
     });
-    taken.collect()
+    let mut taken: Vec<HostPort> = taken.collect();
+    taken.sort();
+    taken
 }
 
 #[cfg(test)]
@@ -183,7 +186,7 @@ mod tests {
             protocol: "TCP".to_owned(),
             address: address.to_owned(),
         };
-        assert!(port("0.0.0.0").clashes(&port("10.0.0.1")));
-        assert!(!port("10.0.0.2").clashes(&port("10.0.0.1")));
+        assert!(port("0.0.0.0").clashes(&[port("10.0.0.1")]));
+        assert!(!port("10.0.0.2").clashes(&[port("10.0.0.1")]));
     }
 }

@@ -51,7 +51,7 @@ impl Plugin for NodeUnschedulable {
 pub(super) struct NodePorts;
 
 fn ports_clash(one: &PodInfo, other: &PodInfo) -> bool {
-    one.ports.iter().any(|port| other.ports.iter().any(|taken| port.clashes(taken)))
+    one.ports.iter().any(|port| port.clashes(&other.ports))
 }
 
 impl Plugin for NodePorts {
