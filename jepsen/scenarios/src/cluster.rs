@@ -8,7 +8,7 @@ use kstore_cluster_agents::hollow::metrics;
 use kstore_cluster_agents::{Clock, Surroundings};
 use kstore_kubernetes_client::Client;
 use serde_json::{Value, json};
-use tokio::sync::{Mutex, RwLock};
+use tokio::sync::{Mutex, Notify, RwLock};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -53,6 +53,8 @@ pub struct Cluster {
     pub(crate) observer: Observer,
     /// Shared by steps that rely on running agents; exclusive while a nemesis strikes.
     pub(crate) agents: RwLock<()>,
+    /// Ends all hollow nodes wherever they are, and starts them anew.
+    pub(crate) kill_kubelets: Arc<Notify>,
     /// Shared by parallel scenarios; exclusive for one that runs alone.
     turn: RwLock<()>,
     watches: Mutex<JoinSet<()>>,
@@ -74,6 +76,7 @@ impl Cluster {
             clock,
             observer: Observer::default(),
             agents: RwLock::default(),
+            kill_kubelets: Arc::default(),
             turn: RwLock::default(),
             watches: Mutex::default(),
             shared_nodes: Mutex::default(),

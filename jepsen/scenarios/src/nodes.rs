@@ -1,6 +1,6 @@
 //! The hollow nodes on which scenarios run.
 
-use std::future::pending;
+use std::sync::Arc;
 
 use kstore_cluster_agents::{Agents, Error, HollowOptions, Surroundings};
 use serde_json::{Value, json};
@@ -31,7 +31,13 @@ impl Kubelets {
         let clock = cluster.clock.clone();
         let surroundings = Surroundings { clock, ..Surroundings::of(cluster.client.clone()) };
         let agents = Agents { hollow, ..Agents::default() };
-        Self(JoinSet::from_iter([kstore_cluster_agents::run(surroundings, agents, pending())]))
+        let kill = Arc::clone(&cluster.kill_kubelets);
+        Self(JoinSet::from_iter([async move {
+            loop {
+                let killed = Arc::clone(&kill).notified_owned();
+                kstore_cluster_agents::run(surroundings.clone(), agents.clone(), killed).await?;
+            }
+        }]))
     }
 
     pub(crate) async fn stop(mut self) {

@@ -142,10 +142,13 @@ impl<'a> Play<'a> {
         let agents = &self.cluster.agents;
         let _running = if let Some(nemesis) = self.rules.nemesis.filter(|_| strikes > 0) {
             let exclusive = agents.write().await;
-            let (performed, struck) = join(self.perform(step), nemesis.strike()).await;
+            let kubelets = &self.cluster.kill_kubelets;
+            // The kubelets are killed while the restarted agents catch up.
+            let strike = || async { nemesis.strike().await.map(|()| kubelets.notify_waiters()) };
+            let (performed, struck) = join(self.perform(step), strike()).await;
             performed.and(struck)?;
             for _ in 1..strikes {
-                nemesis.strike().await?;
+                strike().await?;
             }
             exclusive.downgrade()
         } else {
