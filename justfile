@@ -25,6 +25,10 @@ sim *args:
 # the simulator of a Kubernetes cluster: just cluster-sim --seeds 20, --seed 7, --plant all, or scenarios
 cluster-sim *args:
     cargo run -p kstore-cluster-sim -- {{args}}
+# scenarios on real processes, compared with what upstream's agents left: just scenarios job, or --shards 6 --kill
+scenarios *args:
+    cargo build -p kstore -p kstore-scenarios
+    jepsen/scenarios/run.sh --runner target/debug/kstore-scenarios --kstore target/debug/kstore --agents kstore {{args}}
 # decoders on changed messages, for long: just fuzz 1000000 7 for a million inputs each, from seed 7
 fuzz inputs="100000" seed="1":
     FUZZ_INPUTS={{inputs}} FUZZ_SEED={{seed}} cargo test --workspace fuzz

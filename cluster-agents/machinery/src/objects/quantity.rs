@@ -10,58 +10,13 @@ pub type Milli = i128;
 /// Amounts by resource name.
 pub type Amounts = BTreeMap<String, Milli>;
 
-/// Reads a quantity; what is finer than a thousandth is rounded up. `None` if it is not one.
+/// Reads a quantity; what is finer than a thousandth is rounded up, and what is beyond 64 bits is cut. `None` if it is not one.
 pub fn parse(text: &str) -> Option<Milli> {
-    let end = text
-        .find(|c: char| !(c.is_ascii_digit() || matches!(c, '+' | '-' | '.')))
-        .unwrap_or(text.len());
-    let (number, suffix) = text.split_at(end);
-    let (sign, digits) = match number.strip_prefix('-') {
-        Some(rest) => (-1, rest),
-        None => (1, number.strip_prefix('+').unwrap_or(number)),
-    };
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    if whole.is_empty() && fraction.is_empty() {
-        return None;
-    }
-    let value: i128 = format!("{whole}{fraction}").parse().ok()?;
-    let (numerator, denominator) = factor(suffix)?;
-    let denominator = denominator.checked_mul(10_i128.checked_pow(digits_of(fraction))?)?;
-    let scaled = value.checked_mul(numerator)?.checked_mul(1000)?;
-    let quotient = scaled / denominator;
-    let rest = i128::from(scaled % denominator != 0);
-    Some(sign * (quotient + rest))
-}
-
-fn digits_of(fraction: &str) -> u32 {
-    u32::try_from(fraction.len()).unwrap_or(u32::MAX)
-}
-
-fn factor(suffix: &str) -> Option<(i128, i128)> {
-    let exact = match suffix {
-        "" => (1, 1),
-        "n" => (1, 1_000_000_000),
-        "u" => (1, 1_000_000),
-        "m" => (1, 1_000),
-        "k" => (1_000, 1),
-        "M" => (1_000_000, 1),
-        "G" => (1_000_000_000, 1),
-        "T" => (1_000_000_000_000, 1),
-        "P" => (1_000_000_000_000_000, 1),
-        "E" => (1_000_000_000_000_000_000, 1),
-        "Ki" => (1 << 10, 1),
-        "Mi" => (1 << 20, 1),
-        "Gi" => (1 << 30, 1),
-        "Ti" => (1 << 40, 1),
-        "Pi" => (1 << 50, 1),
-        "Ei" => (1 << 60, 1),
-        other => {
-            let exponent: i32 = other.strip_prefix(['e', 'E'])?.parse().ok()?;
-            let power = 10_i128.checked_pow(exponent.unsigned_abs())?;
-            if exponent < 0 { (1, power) } else { (power, 1) }
-        }
-    };
-    Some(exact)
+    let amount = kstore_objects::schema::quantity::Quantity::parse(text).ok()?;
+    Some(match amount.milli_value() {
+        i64::MAX => Milli::from(amount.value()) * 1000,
+        milli => Milli::from(milli),
+    })
 }
 
 /// What a list of quantities says. Amounts are capped at 2^63 units, so that sums cannot overflow. The server has
