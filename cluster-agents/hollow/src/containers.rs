@@ -16,6 +16,8 @@ use kstore_kubernetes_types::core::{
 };
 use kstore_kubernetes_types::meta::Time;
 
+use crate::HollowOptions;
+
 /// The exit code of a container that is killed.
 const KILLED: i32 = 137;
 
@@ -36,12 +38,15 @@ pub(crate) struct Script<'a> {
 }
 
 impl<'a> Script<'a> {
-    pub(crate) fn of(pod: &'a Pod, now: i64) -> Self {
+    pub(crate) fn of(pod: &'a Pod, node: &HollowOptions, now: i64) -> Self {
         let number = |name| pod.annotation(name).and_then(|text| text.parse::<i32>().ok());
         let seconds = |name| i64::from(number(name).unwrap_or(0).max(0));
         let started = pod.status.as_ref().and_then(|status| status.start_time.as_ref());
         let admitted = started.map_or(now, |time| time.0.as_second());
-        let code = number("hollow.kstore.io/exit-code");
+        let completes =
+            node.completes_jobs && pod.controller().is_some_and(|owner| owner.kind == "Job");
+        let code = number("hollow.kstore.io/exit-code").or(completes.then_some(0));
+        let runs = seconds("hollow.kstore.io/run-seconds").max(i64::from(completes));
         let spec = pod.spec.as_ref();
         let deadline = spec
             .and_then(|spec| spec.active_deadline_seconds)
@@ -59,7 +64,7 @@ impl<'a> Script<'a> {
             deadline,
             uid: pod.uid(),
             starts: admitted + seconds("hollow.kstore.io/start-seconds"),
-            exit: code.map(|code| (seconds("hollow.kstore.io/run-seconds"), code)),
+            exit: code.map(|code| (runs, code)),
             restarts: match spec.and_then(|spec| spec.restart_policy.as_deref()) {
                 _ if pod.is_deleting() => false,
                 Some("Never") => false,

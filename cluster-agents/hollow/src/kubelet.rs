@@ -89,7 +89,7 @@ impl Logic for Kubelet {
         else {
             return Decision::nothing();
         };
-        let script = Script::of(pod, now.as_second());
+        let script = Script::of(pod, options, now.as_second());
         // Only a pod that finalizers keep is worth a last status.
         let is_kept = pod.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
         if pods::is_finished(pod) || pod.is_deleting() && script.is_killed() && !is_kept {

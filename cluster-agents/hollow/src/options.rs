@@ -26,6 +26,8 @@ pub struct HollowOptions {
     pub labels: BTreeMap<String, String>,
     /// Whether a cloud controller manager initialises it and sets its addresses.
     pub external_cloud: bool,
+    /// Whether pods of jobs succeed after a second, unless their annotations say otherwise.
+    pub completes_jobs: bool,
     /// Whether its process serves the metrics API.
     pub serves_metrics: bool,
 }
@@ -43,6 +45,7 @@ impl HollowOptions {
             pods: 10_000,
             labels: BTreeMap::new(),
             external_cloud: false,
+            completes_jobs: false,
             serves_metrics: false,
         }
     }
@@ -59,7 +62,8 @@ pub struct Fleet {
 
 impl Default for Fleet {
     fn default() -> Self {
-        Self { model: HollowOptions::named("hollow"), count: None, zones: 0 }
+        let model = HollowOptions { completes_jobs: true, ..HollowOptions::named("hollow") };
+        Self { model, count: None, zones: 0 }
     }
 }
 
@@ -143,6 +147,12 @@ pub const FLAGS: &[Flag<Fleet>] = &[
         value: BOOL,
         help: "serve metrics.k8s.io; needs an administrator's kubeconfig (false)",
         set: |fleet, text| parsed(&mut fleet.model.serves_metrics, text),
+    },
+    Flag {
+        name: "complete-jobs",
+        value: BOOL,
+        help: "pods of jobs succeed after a second (true)",
+        set: |fleet, text| parsed(&mut fleet.model.completes_jobs, text),
     },
 ];
 

@@ -13,7 +13,12 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Self {
-        let node = agent(vec![HollowOptions { cpus: 4, ..HollowOptions::named("n") }]).controllers;
+        let node = agent(vec![HollowOptions {
+            cpus: 4,
+            completes_jobs: true,
+            ..HollowOptions::named("n")
+        }])
+        .controllers;
         Self { server: Server::new(), node }
     }
 
@@ -150,4 +155,14 @@ fn a_pod_keeps_its_address_when_its_node_restarts_with_another_network() {
         agent(vec![HollowOptions { pod_network, ..HollowOptions::named("n") }]).controllers;
     cluster.server.patch("Pod", "p", &json!({"metadata": {"labels": {"seen": "again"}}}));
     assert_eq!(cluster.status_after(0, "p")["podIP"], "10.244.0.1");
+}
+
+#[test]
+fn a_job_does_not_run_for_ever() {
+    let mut cluster = Cluster::new();
+    cluster.create("p", "OnFailure", &[]);
+    assert_eq!(cluster.status_after(5, "p")["phase"], "Running");
+    let job = json!({"kind": "Job", "name": "j", "uid": "j", "controller": true});
+    cluster.server.patch("Pod", "p", &json!({"metadata": {"ownerReferences": [job]}}));
+    assert_eq!(cluster.status_after(0, "p")["phase"], "Succeeded");
 }

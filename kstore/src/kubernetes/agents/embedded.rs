@@ -13,7 +13,7 @@ use kstore_apiserver::auth::User;
 use kstore_apiserver::auth::authentication::PeerUser;
 use kstore_apiserver::server::Server;
 use kstore_cluster_agents::{
-    Agents, ControllerOptions, HollowOptions, SchedulerOptions, Surroundings, controllers,
+    Agents, ControllerOptions, SchedulerOptions, Surroundings, controllers, hollow,
 };
 use kstore_host::os::OsDisk;
 use kstore_kubernetes_client::{Actor, Answer, Client, Error, Transport};
@@ -49,7 +49,7 @@ impl Embedded {
         let agents = Agents {
             scheduler: Some(SchedulerOptions::default()),
             controllers: Some(options),
-            hollow: vec![HollowOptions::named("hollow")],
+            hollow: hollow::Fleet::default().nodes(),
             ..Agents::default()
         };
         let surroundings = Surroundings::of(Client::over(Arc::new(InProcess(server))));
