@@ -151,6 +151,24 @@ async fn a_watch_that_has_expired_makes_a_new_list() {
 }
 
 #[tokio::test]
+async fn a_watch_that_ends_with_an_error_does_not_repeat_its_events() {
+    let log = Log::default();
+    let handler = |_: &str, path: &str, _: &Value| match path.starts_with("/api/v1/nodes?watch") {
+        true => {
+            let node = json!({"metadata": {"name": "n", "uid": "un", "resourceVersion": "11"}});
+            (
+                200,
+                json!([{"type": "ADDED", "object": node}, {"type": "ERROR", "object": failure(503, "Down").1}]),
+            )
+        }
+        false => list("Any", &[]),
+    };
+    let until = log.clone().wait_for("GET /api/v1/nodes?watch", 2);
+    run(Surroundings::of(client(&log, Arc::new(handler))), scheduler(), until).await.unwrap();
+    assert!(log.asked.lock().unwrap().iter().any(|line| line.ends_with("resourceVersion=11")));
+}
+
+#[tokio::test]
 async fn kinds_that_are_not_served_hold_nobody_up() {
     let log = Log::default();
     let handler = |method: &str, path: &str, _: &Value| match (method, path) {

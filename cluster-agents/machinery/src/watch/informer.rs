@@ -92,7 +92,7 @@ impl Follower {
         let mut wait = WAIT_FIRST;
         let mut from: Option<String> = None;
         loop {
-            let result = match from.clone() {
+            let result = match &mut from {
                 None => self.list().await.map(|at| at.map(Ended::At)),
                 Some(version) => self.watch(version).await,
             };
@@ -186,27 +186,28 @@ impl Follower {
         request.map_err(|error| Error::Broken(format!("ask for {path}: {error}")))
     }
 
-    async fn watch(&self, mut version: String) -> Result<Result<Ended, Error>, Gone> {
-        let mut lines = match self.open_watch(&version).await {
+    /// `version` follows the events, so that none is told twice however the watch ends.
+    async fn watch(&self, version: &mut String) -> Result<Result<Ended, Error>, Gone> {
+        let mut lines = match self.open_watch(version).await {
             Ok(lines) => lines,
             Err(error) => return Ok(ended(error)),
         };
         loop {
             let line = match lines.next().await {
-                Ok(None) => return Ok(Ok(Ended::At(version))),
+                Ok(None) => return Ok(Ok(Ended::At(version.clone()))),
                 Err(error) => {
                     debug!(%error, "a watch broke");
-                    return Ok(Ok(Ended::At(version)));
+                    return Ok(Ok(Ended::At(version.clone())));
                 }
                 Ok(Some(line)) => line,
             };
-            let news = match self.read_event(&line, &mut version) {
+            let news = match self.read_event(&line, version) {
                 Ok(Event::News(news)) => news,
                 Ok(Event::Failure(status)) => return Ok(ended(Error::Refused(status))),
                 // The last line of a connection that broke may be half of one.
                 Err(error) => {
                     debug!(%error, "an event of a watch cannot be read");
-                    return Ok(Ok(Ended::At(version)));
+                    return Ok(Ok(Ended::At(version.clone())));
                 }
             };
             if let Some(delta) = news {

@@ -5,7 +5,7 @@ use kstore_agent_machinery::objects::labels::Labels;
 use kstore_agent_machinery::rest::FailureKind;
 use kstore_agent_machinery::world::World;
 use kstore_agent_machinery::world::kinds::{self, Watched};
-use kstore_kubernetes_types::apps::{Deployment, ReplicaSet, ReplicaSetSpec};
+use kstore_kubernetes_types::apps::{Deployment, DeploymentCondition, ReplicaSet, ReplicaSetSpec};
 use kstore_kubernetes_types::meta::ObjectMeta;
 
 use super::plan::Plan;
@@ -42,7 +42,12 @@ impl Plan<'_> {
         }
         let noted = set.annotation(REVISION).unwrap_or_default().to_owned();
         self.note_revision(&noted);
-        if status::find(self.after.status.as_ref(), "Progressing").is_none() {
+        // If the status was not written when the set was created, it still tells of the success of the rollout before.
+        let is_of_another_set = |progress: &DeploymentCondition| {
+            progress.reason.as_deref() == Some("NewReplicaSetAvailable")
+                && progress.message.as_ref().is_some_and(|text| !text.contains(set.name()))
+        };
+        if status::find(self.after.status.as_ref(), "Progressing").is_none_or(is_of_another_set) {
             self.note_progress(
                 "True",
                 "FoundNewReplicaSet",

@@ -145,6 +145,20 @@ fn recreate_waits_for_the_last_old_pod() {
 }
 
 #[test]
+fn a_lost_status_does_not_leave_the_success_of_the_rollout_before() {
+    let mut server = cluster();
+    server.put(deployment("web", 1, &json!({"type": "Recreate"})));
+    server.settle(&mut controllers());
+    let first = status(&server)["conditions"].clone();
+    server.patch("Deployment", "web", &json!({"spec": {"template": template("x:2")}}));
+    server.settle(&mut controllers());
+    server.patch("Deployment", "web", &json!({"status": {"conditions": first}}));
+    server.settle(&mut controllers());
+    assert_ne!(status(&server)["conditions"], first);
+    assert_eq!(condition(&server, "Progressing").1, "NewReplicaSetAvailable");
+}
+
+#[test]
 fn a_paused_deployment_is_scaled_and_not_rolled() {
     let mut server = cluster();
     server.put(deployment("web", 2, &rolling(&json!(1), &json!(0))));
