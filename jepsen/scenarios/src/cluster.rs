@@ -178,6 +178,10 @@ impl Cluster {
             missing.map_or(Ok(()), |kind| Err(format!("the namespace got no {kind}")))
         })
         .await?;
+        if isolation == Isolation::NoNodes {
+            // Agents that have only just started may still be writing to other namespaces.
+            sleep(NODES_NOTICED).await;
+        }
         let mut observed = self.observer.lock();
         for history in observed.owned(namespace).objects.values_mut() {
             history.before.clone_from(&history.now);
