@@ -57,10 +57,12 @@ fn each_crate_uses_exactly_the_crates_that_the_architecture_lets_it_use() {
 
 #[test]
 fn nothing_that_is_shipped_uses_what_is_for_tests() {
-    let for_tests = ["testkit", "benches", "jepsen"];
+    let for_tests = ["testkit", "benches", "jepsen", "cluster-agents/testing"];
+    let is_for_tests =
+        |folder: &str| for_tests.iter().any(|top| std::path::Path::new(folder).starts_with(top));
     let mut offences = Vec::new();
-    for member in members().iter().filter(|member| !for_tests.contains(&&*member.folder)) {
-        for used in member.uses.iter().filter(|used| for_tests.contains(&used.as_str())) {
+    for member in members().iter().filter(|member| !is_for_tests(&member.folder)) {
+        for used in member.uses.iter().filter(|used| is_for_tests(used)) {
             offences.push(format!("{} uses {used}", member.folder));
         }
     }
