@@ -29,10 +29,11 @@ start_upstream_server() { # with the keys and the kubeconfig that kstore makes
   local pki="$dir/data/pki"
   start_server server
   down
+  openssl pkey -in "$pki/sa.key" -pubout -out "$pki/sa.pub"
   launch "$etcd" --data-dir "$dir/data/etcd" --log-level error "${member[@]}"
   launch "$upstream/kube-apiserver" --etcd-servers "http://127.0.0.1:$client" --secure-port "$secure" --bind-address 127.0.0.1 \
     --tls-cert-file "$pki/apiserver.crt" --tls-private-key-file "$pki/apiserver.key" --client-ca-file "$pki/ca.crt" \
-    --authorization-mode Node,RBAC --service-account-key-file "$pki/sa.key" --service-account-signing-key-file "$pki/sa.key" \
+    --authorization-mode Node,RBAC --service-account-key-file "$pki/sa.pub" --service-account-signing-key-file "$pki/sa.key" \
     --service-account-issuer https://kubernetes.default.svc.cluster.local --service-cluster-ip-range 10.96.0.0/12
   await_server
 }
