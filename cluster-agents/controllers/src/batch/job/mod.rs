@@ -39,6 +39,7 @@ use kstore_agent_machinery::world::{Change, World};
 use kstore_agent_machinery::{Controller, Keys, Logic};
 use kstore_kubernetes_types::batch::Job;
 use kstore_kubernetes_types::core::Pod;
+use kstore_planted::{Bug, is_planted};
 
 use super::final_condition;
 use back_off::BackOff;
@@ -137,7 +138,7 @@ impl Memory {
     fn take_census<'a>(&mut self, world: &'a World, job: &'a Job) -> Census<'a> {
         let pods: Vec<&Pod> = world.tables.pods.owned_by(job).map(|pod| &**pod).collect();
         let uids: BTreeSet<&str> = pods.iter().map(|pod| pod.uid()).collect();
-        self.listed.retain(|uid| uids.contains(uid.as_str()));
+        self.listed.retain(|uid| uids.contains(uid.as_str()) && !is_planted(Bug::JobCountsTwice));
         let census = Census::take(job, pods, &self.listed);
         self.back_off.observe(&census);
         census
