@@ -243,7 +243,14 @@ fn nothing_shipped_but_host_touches_files_clocks_chance_or_threads() {
     let not_shipped_or_host = ["benches/", "jepsen/", "testkit/", "host/", "proto/build.rs"];
     // Timers and the threads of runtimes are tokio's, and not meant here.
     let bans = ["std::fs", "tokio::fs", "std::thread", "SystemTime", "std::time::Instant"];
-    let mut offences = banned("", &not_shipped_or_host, &bans);
+    // A node's work is its machine's files and mounts.
+    let node = [
+        "cluster-agents/kubelet/",
+        "cluster-agents/network/",
+        "cluster-agents/dns/",
+        "kstore/src/node/",
+    ];
+    let mut offences = banned("", &[&not_shipped_or_host[..], &node].concat(), &bans);
     // The library that signs draws keys and serial numbers itself.
     let or_keys = [&not_shipped_or_host[..], &["pki/"]].concat();
     offences.extend(banned("", &or_keys, &["rand", "getrandom"]));

@@ -1,0 +1,1 @@
+//! The Container Runtime Interface: messages, a client, and a double for tests.

@@ -1,0 +1,1 @@
+//! The kubelet's machine: cgroups, node status, statistics and eviction.

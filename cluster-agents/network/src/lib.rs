@@ -1,0 +1,1 @@
+//! The service proxy, the pod network and network policies.
