@@ -27,4 +27,5 @@ pub mod world;
 
 pub use agent::{Agent, is_in_engine, run};
 pub use controller::{BackOff, Controller, Keys, Logic, Rank};
+pub use engine::recorder::Recorder;
 pub use surroundings::{Clock, Surroundings};

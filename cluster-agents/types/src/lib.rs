@@ -40,3 +40,12 @@ pub mod storage;
 pub use field::Field;
 pub use meta::Object;
 pub use record::{Record, Rest};
+
+/// What `record!` and `object!` expand to in other crates.
+#[doc(hidden)]
+pub mod macros {
+    pub use serde;
+    pub use serde_json::value::RawValue;
+
+    pub use crate::record::{raw, read, write};
+}

@@ -56,6 +56,14 @@ impl Rest {
         self.0.as_deref().is_some_and(|rest| rest.contains(text))
     }
 
+    /// The fields as a record that declares some of them, parsed on each call.
+    ///
+    /// # Errors
+    /// When a field is of another type.
+    pub fn parse<T: Field + Default>(&self) -> Result<T, Mismatch> {
+        json::parse(&format!("{{{}}}", self.0.as_deref().unwrap_or_default()))
+    }
+
     /// The fields as a JSON object, parsed on each call: for fields that are rarely needed.
     #[must_use]
     pub fn value(&self) -> Value {
@@ -78,7 +86,7 @@ impl fmt::Debug for Rest {
 }
 
 /// Reads a record that is as new.
-pub(crate) fn read(record: &mut dyn Record, text: &str) -> Result<(), Mismatch> {
+pub fn read(record: &mut dyn Record, text: &str) -> Result<(), Mismatch> {
     let has_type = record.type_meta().is_some();
     let mut rest = Vec::new();
     for (name, value) in json::fields(text)? {
@@ -94,7 +102,8 @@ pub(crate) fn read(record: &mut dyn Record, text: &str) -> Result<(), Mismatch> 
     Ok(())
 }
 
-pub(crate) fn write(record: &dyn Record, out: &mut Vec<u8>) {
+/// Appends a record as JSON.
+pub fn write(record: &dyn Record, out: &mut Vec<u8>) {
     out.push(b'{');
     if let Some((api_version, kind)) = record.type_meta() {
         write_name("apiVersion", out);
@@ -119,29 +128,37 @@ pub(crate) fn write(record: &dyn Record, out: &mut Vec<u8>) {
 
 /// What serde is given in place of the record: its finished text.
 #[must_use]
-pub(crate) fn raw(record: &dyn Field) -> Box<RawValue> {
+pub fn raw(record: &dyn Field) -> Box<RawValue> {
     RawValue::from_string(json::text(record)).expect("what fields write is JSON")
 }
 
-/// Declares structs with named fields: `name: Type = "jsonName"`.
+/// Declares structs with named fields: `name: Type = "jsonName"`. They are public unless each says otherwise.
+#[macro_export]
 macro_rules! record {
-    ($($(#[$about:meta])* $name:ident { $($field:ident: $type:ty = $json:literal),* $(,)? })*) => { $(
+    ($($(#[$about:meta])* $name:ident { $($fields:tt)* })*) => {
+        $crate::record! { $($(#[$about])* pub $name { $($fields)* })* }
+    };
+    ($(
+        $(#[$about:meta])*
+        $visible:vis $name:ident { $($field:ident: $type:ty = $json:literal),* $(,)? }
+    )*) => { $(
         $(#[$about])*
         #[derive(Clone, Debug, Default, PartialEq)]
-        pub struct $name {
+        $visible struct $name {
             $(
                 #[doc = concat!("`", $json, "`")]
                 pub $field: $type,
             )*
             /// All other fields.
-            pub rest: crate::Rest,
+            pub rest: $crate::Rest,
         }
 
-        crate::record::fields!($name, $($field = $json),*; None);
+        $crate::record_fields!($name, $($field = $json),*; None);
     )* };
 }
 
 /// Declares kinds: `Name in "group/version", "plural" { fields }`; `metadata` is always there.
+#[macro_export]
 macro_rules! object {
     ($(
         $(#[$about:meta])*
@@ -152,50 +169,52 @@ macro_rules! object {
         #[derive(Clone, Debug, Default, PartialEq)]
         pub struct $name {
             /// What all objects have.
-            pub metadata: crate::meta::ObjectMeta,
+            pub metadata: $crate::meta::ObjectMeta,
             $(
                 #[doc = concat!("`", $json, "`")]
                 pub $field: $type,
             )*
             /// All other fields.
-            pub rest: crate::Rest,
+            pub rest: $crate::Rest,
         }
 
-        crate::record::fields!($name, metadata = "metadata" $(, $field = $json)*;
-            Some((crate::meta::api_version($group, $version), stringify!($name))));
+        $crate::record_fields!($name, metadata = "metadata" $(, $field = $json)*;
+            Some(($crate::meta::api_version($group, $version), stringify!($name))));
 
-        impl crate::Object for $name {
+        impl $crate::Object for $name {
             const GROUP: &'static str = $group;
             const VERSION: &'static str = $version;
             const KIND: &'static str = stringify!($name);
             const PLURAL: &'static str = $plural;
 
-            fn metadata(&self) -> &crate::meta::ObjectMeta {
+            fn metadata(&self) -> &$crate::meta::ObjectMeta {
                 &self.metadata
             }
         }
     )* };
 }
 
-macro_rules! fields {
+#[doc(hidden)]
+#[macro_export]
+macro_rules! record_fields {
     ($name:ident, $($field:ident = $json:literal),* ; $type_meta:expr) => {
-        impl crate::Record for $name {
-            fn field(&mut self, name: &str) -> Option<&mut dyn crate::Field> {
+        impl $crate::Record for $name {
+            fn field(&mut self, name: &str) -> Option<&mut dyn $crate::Field> {
                 match name {
                     $($json => Some(&mut self.$field),)*
                     _ => None,
                 }
             }
 
-            fn each(&self, see: &mut dyn FnMut(&'static str, &dyn crate::Field)) {
+            fn each(&self, see: &mut dyn FnMut(&'static str, &dyn $crate::Field)) {
                 $(see($json, &self.$field);)*
             }
 
-            fn rest(&self) -> &crate::Rest {
+            fn rest(&self) -> &$crate::Rest {
                 &self.rest
             }
 
-            fn rest_mut(&mut self) -> &mut crate::Rest {
+            fn rest_mut(&mut self) -> &mut $crate::Rest {
                 &mut self.rest
             }
 
@@ -204,30 +223,30 @@ macro_rules! fields {
             }
         }
 
-        impl crate::Field for $name {
-            fn read(&mut self, text: &str) -> Result<(), crate::json::Mismatch> {
-                crate::record::read(self, text)
+        impl $crate::Field for $name {
+            fn read(&mut self, text: &str) -> Result<(), $crate::json::Mismatch> {
+                $crate::macros::read(self, text)
             }
 
             fn write(&self, out: &mut Vec<u8>) {
-                crate::record::write(self, out);
+                $crate::macros::write(self, out);
             }
         }
 
         /// For `json!`, and whoever else speaks serde.
-        impl serde::Serialize for $name {
-            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                crate::record::raw(self).serialize(serializer)
+        impl $crate::macros::serde::Serialize for $name {
+            fn serialize<S: $crate::macros::serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                $crate::macros::raw(self).serialize(serializer)
             }
         }
 
-        impl<'de> serde::Deserialize<'de> for $name {
-            fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-                let text = Box::<serde_json::value::RawValue>::deserialize(from)?;
-                crate::json::parse(text.get()).map_err(serde::de::Error::custom)
+        impl<'de> $crate::macros::serde::Deserialize<'de> for $name {
+            fn deserialize<D: $crate::macros::serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                let text = Box::<$crate::macros::RawValue>::deserialize(from)?;
+                $crate::json::parse(text.get()).map_err($crate::macros::serde::de::Error::custom)
             }
         }
     };
 }
 
-pub(crate) use {fields, object, record};
+pub(crate) use {object, record};

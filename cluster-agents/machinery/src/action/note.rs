@@ -1,6 +1,6 @@
 //! Events as controllers describe them.
 
-use kstore_kubernetes_types::core::ObjectReference;
+use kstore_kubernetes_types::core::{Container, ObjectReference, Pod};
 
 use crate::world::kinds::Watched;
 
@@ -71,6 +71,19 @@ impl Note {
         message: impl Into<String>,
     ) -> Self {
         Self::new(reference(object), Mood::Warning, source, reason, message.into())
+    }
+
+    /// The same about one container of the pod.
+    #[must_use]
+    pub fn about_container(mut self, pod: &Pod, name: &str) -> Self {
+        let has = |list: &[Container]| list.iter().any(|container| container.name == name);
+        let list = match &pod.spec {
+            Some(spec) if has(&spec.containers) => "containers",
+            Some(spec) if spec.init_containers.as_deref().is_some_and(has) => "initContainers",
+            _ => "ephemeralContainers",
+        };
+        self.about.field_path = Some(format!("spec.{list}{{{name}}}"));
+        self
     }
 
     /// The same with a text in the place of [`NAME_OF_CREATED`] or [`ERROR`].

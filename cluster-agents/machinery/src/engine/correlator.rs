@@ -32,6 +32,9 @@ pub(super) struct Series {
 /// The source with the involved object, and the type.
 type Subject = (String, Mood);
 
+/// The involved part of the object, such as a container, and the message.
+type Detail = (Option<String>, String);
+
 #[derive(Debug, Default)]
 pub(super) struct Correlator {
     /// The second at which a subject has its whole burst again.
@@ -39,7 +42,7 @@ pub(super) struct Correlator {
     /// By reason: the second of the last event, and the messages so far.
     similar: BTreeMap<(Subject, String), (i64, BTreeSet<String>)>,
     /// By reason and message; combined events have no message here.
-    series: BTreeMap<(Subject, String, Option<String>), Series>,
+    series: BTreeMap<(Subject, String, Option<Detail>), Series>,
     /// The suffix of the last name, so that no two are equal even if the clock stands still.
     suffix: i128,
 }
@@ -54,7 +57,7 @@ impl Correlator {
         let parts = [&about.kind, &about.namespace, &about.name, &about.uid];
         let object = parts.map(|part| part.as_deref().unwrap_or_default()).join("/");
         let subject = (format!("{} {object}", note.source), note.mood);
-        let mut message = Some(note.message.clone());
+        let mut message = Some((about.field_path.clone(), note.message.clone()));
         if note.action.is_none() && self.is_combined(&subject, note, now.as_second()) {
             note.message.insert_str(0, "(combined from similar events): ");
             message = None;

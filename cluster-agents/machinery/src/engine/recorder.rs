@@ -28,14 +28,16 @@ type Occurrence = (Box<Note>, Timestamp);
 
 /// A handle by which events are recorded.
 #[derive(Clone, Debug)]
-pub(crate) struct Recorder {
+pub struct Recorder {
     lanes: Arc<[Sender<Occurrence>; LANES]>,
     clock: Clock,
     dropped: Number,
+    host: Option<Arc<str>>,
 }
 
 impl Recorder {
-    pub(crate) fn start(
+    /// Adds the tasks that write events to `tasks`.
+    pub fn start(
         surroundings: &Surroundings,
         program: &'static str,
         tasks: &mut JoinSet<()>,
@@ -48,10 +50,25 @@ impl Recorder {
         });
         let dropped =
             surroundings.metrics.number("kstore_events_dropped_total", &[("name", program)]);
-        Self { lanes: Arc::new(lanes), clock: surroundings.clock.clone(), dropped }
+        Self { lanes: Arc::new(lanes), clock: surroundings.clock.clone(), dropped, host: None }
     }
 
-    pub(super) fn record(&self, note: Note) {
+    /// A recorder that drops all events.
+    #[must_use]
+    pub fn discarding() -> Self {
+        let lanes = Arc::new(std::array::from_fn(|_| mpsc::channel(1).0));
+        Self { lanes, clock: Clock::system(), dropped: Number::default(), host: None }
+    }
+
+    /// The same recorder for an agent of one node, which its events name.
+    #[must_use]
+    pub fn on_host(self, node_name: &str) -> Self {
+        Self { host: Some(node_name.into()), ..self }
+    }
+
+    /// Queues an event.
+    pub fn record(&self, mut note: Note) {
+        note.host = note.host.or_else(|| self.host.as_deref().map(str::to_owned));
         let name = note.about.name.as_deref().unwrap_or_default();
         let lane = name.bytes().map(usize::from).sum::<usize>() % LANES;
         if self.lanes[lane].try_send((Box::new(note), self.clock.now())).is_err() {

@@ -1,14 +1,17 @@
 //! Lists and watches: what feeds the worlds of a process.
 
 pub mod discovery;
+mod follower;
 pub(crate) mod informer;
 pub(crate) mod metadata;
+mod plain;
 
 use tokio::sync::mpsc::Sender;
 
 use crate::world::Delta;
+pub use plain::{Event, Watch};
 
-/// An engine has ended, and with it all agents of the process.
+/// The reader of a watch has ended.
 struct Gone;
 
 /// The engines that read a watch. They share the objects.

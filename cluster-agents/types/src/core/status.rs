@@ -24,6 +24,7 @@ record! {
         start_time: Option<Time> = "startTime",
         init_container_statuses: Option<Vec<ContainerStatus>> = "initContainerStatuses",
         container_statuses: Option<Vec<ContainerStatus>> = "containerStatuses",
+        ephemeral_container_statuses: Option<Vec<ContainerStatus>> = "ephemeralContainerStatuses",
         qos_class: Option<String> = "qosClass",
         nominated_node_name: Option<String> = "nominatedNodeName",
         allocated_resources: Option<BTreeMap<String, Quantity>> = "allocatedResources",
@@ -75,6 +76,7 @@ record! {
     /// It has yet to start, or to start again.
     ContainerStateWaiting {
         reason: Option<String> = "reason",
+        message: Option<String> = "message",
     }
 
     /// It runs.
