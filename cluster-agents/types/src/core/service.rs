@@ -32,6 +32,24 @@ record! {
         load_balancer_ip: Option<String> = "loadBalancerIP",
         load_balancer_class: Option<String> = "loadBalancerClass",
         traffic_distribution: Option<String> = "trafficDistribution",
+        external_name: Option<String> = "externalName",
+        external_ips: Option<Vec<String>> = "externalIPs",
+        load_balancer_source_ranges: Option<Vec<String>> = "loadBalancerSourceRanges",
+        external_traffic_policy: Option<String> = "externalTrafficPolicy",
+        internal_traffic_policy: Option<String> = "internalTrafficPolicy",
+        health_check_node_port: Option<i32> = "healthCheckNodePort",
+        session_affinity: Option<String> = "sessionAffinity",
+        session_affinity_config: Option<SessionAffinityConfig> = "sessionAffinityConfig",
+    }
+
+    /// The settings of session affinity.
+    SessionAffinityConfig {
+        client_ip: Option<ClientIPConfig> = "clientIP",
+    }
+
+    /// How long an idle client keeps its endpoint.
+    ClientIPConfig {
+        timeout_seconds: Option<i32> = "timeoutSeconds",
     }
 
     /// The observed state of a service.
@@ -58,6 +76,7 @@ record! {
         app_protocol: Option<String> = "appProtocol",
         port: i32 = "port",
         target_port: Option<IntOrString> = "targetPort",
+        node_port: Option<i32> = "nodePort",
     }
 
     /// Addresses that have the same ports.
