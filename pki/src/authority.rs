@@ -266,7 +266,7 @@ fn serial(random: &SystemRandom) -> Result<[u8; 16], PkiError> {
 }
 
 /// A new key, and its PEM.
-fn generate(random: &SystemRandom) -> Result<(EcdsaKeyPair, String), PkiError> {
+pub(super) fn generate(random: &SystemRandom) -> Result<(EcdsaKeyPair, String), PkiError> {
     let algorithm = &ECDSA_P256_SHA256_ASN1_SIGNING;
     let document = EcdsaKeyPair::generate_pkcs8(algorithm, random)
         .map_err(|_| PkiError::new(NO_RANDOMNESS))?;

@@ -151,10 +151,15 @@ pub(super) fn issue(draft: &Draft<'_>, key: &IssuerKey) -> Result<Vec<u8>, PkiEr
             &write(tag::MEMBER_3, &[&extensions(draft)]),
         ],
     );
+    signed(&body, key)
+}
+
+/// The body of a certificate or of a signing request, with its signature.
+pub(super) fn signed(body: &[u8], key: &IssuerKey) -> Result<Vec<u8>, PkiError> {
     let signature =
-        key.signer.sign(&body).map_err(|_| PkiError::new("a certificate could not be signed"))?;
+        key.signer.sign(body).map_err(|_| PkiError::new("a certificate could not be signed"))?;
     let signature = write(tag::BIT_STRING, &[&[0], &signature]);
-    Ok(write(tag::SEQUENCE, &[&body, key.algorithm, &signature]))
+    Ok(write(tag::SEQUENCE, &[body, key.algorithm, &signature]))
 }
 
 fn extensions(draft: &Draft<'_>) -> Vec<u8> {
@@ -211,7 +216,7 @@ fn extensions(draft: &Draft<'_>) -> Vec<u8> {
     write(tag::SEQUENCE, &[&all])
 }
 
-fn alt_names(names: &SubjectNames) -> Vec<u8> {
+pub(super) fn alt_names(names: &SubjectNames) -> Vec<u8> {
     let mut all = Vec::new();
     for name in &names.dns {
         all.extend(write(DNS_NAME, &[name.as_bytes()]));

@@ -3,9 +3,14 @@
 //! Invariant: the subject is written anew from its standard attributes, and of the requested extensions only
 //! alternative names are kept. So a requester can smuggle in neither a user id nor the right to sign.
 
+use ring::rand::SystemRandom;
+
+use super::authority::generate;
 use super::certificate::{ADDRESS, COMMON_NAME, DNS_NAME, ORGANISATION, SUBJECT_ALT_NAME};
 use super::der::{Item, Reader, tag, write};
+use super::issue::{self, IssuerKey};
 use super::request::{check_request, only_request, plain_text};
+use super::{PkiError, SubjectNames, pem};
 
 const EXTENSION_REQUEST: &[u8] = &[0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 0x01, 0x09, 0x0E];
 const SERIAL_NUMBER: &[u8] = &[0x55, 0x04, 0x05];
@@ -42,6 +47,30 @@ pub struct SigningRequest {
 }
 
 impl SigningRequest {
+    /// A request for a new P-256 key, and that key; both as PEM.
+    ///
+    /// # Errors
+    ///
+    /// If the machine gives no randomness.
+    pub fn create(
+        common_name: &str,
+        groups: &[&str],
+        names: &SubjectNames,
+    ) -> Result<(String, String), PkiError> {
+        let (_, key_pem) = generate(&SystemRandom::new())?;
+        let key = IssuerKey::from_pem(&key_pem)?;
+        let info = write(
+            tag::SEQUENCE,
+            &[
+                &write(tag::INTEGER, &[&[0]]),
+                &issue::name(common_name, groups),
+                &issue::key_info(key.signer.public()),
+                &write(tag::MEMBER_0, &[&extension_request(names)]),
+            ],
+        );
+        Ok((pem::write("CERTIFICATE REQUEST", &issue::signed(&info, &key)?), key_pem))
+    }
+
     /// Reads a request from PEM; `None` if it is malformed or not signed with its own key.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -96,6 +125,17 @@ impl SigningRequest {
     }
 }
 
+/// The attribute that asks for alternative names; empty if there are none.
+fn extension_request(names: &SubjectNames) -> Vec<u8> {
+    if *names == SubjectNames::default() {
+        return Vec::new();
+    }
+    let entry =
+        |id: &[u8], value: &[u8]| write(tag::SEQUENCE, &[&write(tag::OBJECT_ID, &[id]), value]);
+    let extension = entry(SUBJECT_ALT_NAME, &write(tag::OCTETS, &[&issue::alt_names(names)]));
+    entry(EXTENSION_REQUEST, &write(tag::SET, &[&write(tag::SEQUENCE, &[&extension])]))
+}
+
 /// The rest of a sequence that begins with the object identifier `id`.
 fn behind<'a>(id: &[u8], sequence: Item<'a>) -> Option<Reader<'a>> {
     let mut parts = Reader(sequence.content);
@@ -124,6 +164,17 @@ n19tNP54z5UgWEl+oDQwMgYJKoZIhvcNAQkOMSUwIzATBgNVHREEDDAKggJuMYcE
 CgAAATAMBgNVHRMEBTADAQH/MAUGAytlcANBAEFsLUq0bcwPyZSDaMYFnK+sNQhg
 zEwzhupJ3MWyW10Qn7klKRw9sA3zg86imZla6PmZ3SrgD6eLjwe8mIPJqgs=
 -----END CERTIFICATE REQUEST-----";
+
+    #[test]
+    fn a_created_request_is_signed_and_says_what_was_asked_for() {
+        let mut names = SubjectNames::default();
+        names.add("192.0.2.1");
+        let (text, _) = SigningRequest::create("system:node:a", &["system:nodes"], &names).unwrap();
+        let request = SigningRequest::parse(&text).unwrap();
+        assert_eq!(request.common_name, "system:node:a");
+        assert_eq!(request.organisations, ["system:nodes"]);
+        assert!(request.has(AltName::Ip) && !request.has(AltName::Dns));
+    }
 
     #[test]
     fn a_certificate_has_the_requested_names_and_nothing_else() {
