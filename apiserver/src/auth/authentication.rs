@@ -19,7 +19,10 @@ use serde_json::{Value, json};
 use super::lookup::{Answer, Lookup, core};
 use super::text::{aggregate, quote_list};
 use super::token::{self, Bound, Claims, LEEWAY, Unverified};
-use super::{ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED, User, secret_token, service_account_user};
+use super::{
+    ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED, User, bootstrap_token, secret_token,
+    service_account_user,
+};
 use kstore_pki::{Certificate, PublicKey, SigningKey};
 
 /// Under this key a user's extra names what it proved itself with.
@@ -118,6 +121,8 @@ pub struct Tokens {
     pub signing: Option<SigningKey>,
     /// The longest life of a token in seconds, if there is a limit.
     pub longest: Option<i64>,
+    /// Whether bootstrap tokens are accepted.
+    pub accepts_bootstrap: bool,
     /// Users by the SHA-256 of their fixed tokens, for tests and small set-ups.
     fixed: BTreeMap<[u8; 32], User>,
     /// Claims of tokens whose signature was good, by the SHA-256 of the token.
@@ -150,6 +155,7 @@ impl Tokens {
             keys,
             signing: Some(signing),
             longest: None,
+            accepts_bootstrap: false,
             fixed: BTreeMap::new(),
             verified: Mutex::default(),
         }
@@ -179,6 +185,13 @@ impl Tokens {
             add_authenticated(&mut user);
             let shared = shared(&self.audiences, audiences);
             return Ok(Known { user, audiences: shared });
+        }
+        if self.accepts_bootstrap
+            && audiences.iter().any(|audience| self.audiences.contains(audience))
+            && let Some(mut user) = bootstrap_token::authenticate(token, now, lookup).await
+        {
+            add_authenticated(&mut user);
+            return Ok(Known { user, audiences: shared(&self.audiences, audiences) });
         }
         let claims = self.verified(token, digest)?;
         let own = if claims.audiences.is_empty() { &self.audiences } else { &claims.audiences };
@@ -240,7 +253,7 @@ impl Tokens {
     }
 }
 
-fn token_digest(token: &str) -> [u8; 32] {
+pub(super) fn token_digest(token: &str) -> [u8; 32] {
     let mut bytes = [0; 32];
     bytes.copy_from_slice(digest(&SHA256, token.as_bytes()).as_ref());
     bytes

@@ -14,6 +14,7 @@
 use kstore_objects::status::{Resource, Status};
 
 pub mod authentication;
+pub mod bootstrap_token;
 pub mod escalation;
 pub mod front_proxy;
 pub mod impersonation;
