@@ -89,6 +89,7 @@ and a key for tokens, which lie in the store. The flags are kube-apiserver's; ea
   --service-account-key-file FILE    checks tokens that others signed
   --service-account-issuer URL, --api-audiences NAME,...   what tokens say of themselves
   --service-account-max-token-expiration TIME   the longest life of a token, such as 24h
+  --enable-bootstrap-token-auth      accept the tokens of kstore token create
   --token-auth-file FILE             fixed tokens: token,name,uid,\"group,group\" in each line
   --proxy-client-cert-file, --proxy-client-key-file FILE   what extension API servers see of this
                                      server, instead of a certificate of its own
@@ -269,6 +270,7 @@ fn own_keys(given: &Given) -> Result<OwnKeys, String> {
             },
         },
         tokens: path("token-auth-file"),
+        accepts_bootstrap_tokens: given.switch("enable-bootstrap-token-auth")?.unwrap_or(false),
         longest: given.value("service-account-max-token-expiration").map(seconds).transpose()?,
     })
 }

@@ -121,7 +121,7 @@ impl Maker<'_> {
             client: &client,
         }
         .to_yaml();
-        self.write_at(file, &text)
+        replace(&**self.disk, file, &text)
     }
 
     /// The certificate and key of a name, if both lie here.
@@ -140,35 +140,39 @@ impl Maker<'_> {
     }
 
     fn read(&self, name: &str) -> Result<Option<String>, String> {
-        let path = self.dir.join(name);
-        match read(&**self.disk, &path) {
-            Ok(text) => Ok(Some(text)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(format!("read {}: {error}", path.display())),
-        }
+        read_optional(&**self.disk, &self.dir.join(name))
     }
 
     fn write(&self, name: &str, text: &str) -> Result<(), String> {
-        self.write_at(&self.dir.join(name), text)
+        replace(&**self.disk, &self.dir.join(name), text)
     }
+}
 
-    /// Written beside it and renamed, so that a crash leaves the old one or the new one.
-    fn write_at(&self, path: &Path, text: &str) -> Result<(), String> {
-        let beside = path.with_extension("new");
-        let write = || {
-            match self.disk.remove_file(&beside) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-            let file = self.disk.open(&beside, OpenMode::CreateNew)?;
-            file.write_at(text.as_bytes(), 0)?;
-            file.sync()?;
-            self.disk.rename(&beside, path)?;
-            self.disk.sync_dir(
-                path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new(".")),
-            )
-        };
-        write().map_err(|error: io::Error| format!("write {}: {error}", path.display()))
+/// Writes a file beside its place and renames it, so that a crash leaves the old one or the new one.
+pub(crate) fn replace(disk: &dyn Disk, path: &Path, text: &str) -> Result<(), String> {
+    let beside = path.with_extension("new");
+    let write = || {
+        match disk.remove_file(&beside) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+        let file = disk.open(&beside, OpenMode::CreateNew)?;
+        file.write_at(text.as_bytes(), 0)?;
+        file.sync()?;
+        disk.rename(&beside, path)?;
+        disk.sync_dir(
+            path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new(".")),
+        )
+    };
+    write().map_err(|error: io::Error| format!("write {}: {error}", path.display()))
+}
+
+/// Reads a file that may not exist.
+pub(crate) fn read_optional(disk: &dyn Disk, path: &Path) -> Result<Option<String>, String> {
+    match read(disk, path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("read {}: {error}", path.display())),
     }
 }
 

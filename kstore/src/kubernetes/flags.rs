@@ -35,6 +35,7 @@ const FLAGS: &[(&str, Use)] = &[
     ("client-ca-file", Use::Value),
     ("data-dir", Use::Value),
     ("disable-admission-plugins", Use::Value),
+    ("enable-bootstrap-token-auth", Use::Value),
     ("encryption-provider-config", Use::Refused),
     ("etcd-cafile", Use::Value),
     ("etcd-certfile", Use::Value),

@@ -69,6 +69,8 @@ pub(crate) struct OwnKeys {
     pub(crate) longest: Option<i64>,
     /// Fixed tokens: `token,name,uid,"group,group"` in each line.
     pub(crate) tokens: Option<PathBuf>,
+    /// Whether bootstrap tokens are accepted.
+    pub(crate) accepts_bootstrap_tokens: bool,
     /// Certificates and headers of front proxies.
     pub(crate) front_proxy: FrontProxyFlags,
 }
@@ -253,6 +255,7 @@ fn tokens(
     let mut tokens = Tokens::new(issuer, signing, verifying);
     tokens.issuers.extend(own.issuers.iter().skip(1).cloned());
     tokens.longest = own.longest;
+    tokens.accepts_bootstrap = own.accepts_bootstrap_tokens;
     if !own.audiences.is_empty() {
         tokens.audiences.clone_from(&own.audiences);
     }

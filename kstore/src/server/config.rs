@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use kstore_apiserver::auth::authentication::Anonymous;
 use kstore_apiserver::server::Rules;
+use kstore_cluster_agents::{Agents, ControllerOptions, SchedulerOptions, hollow};
 use kstore_etcd_api::urls::{self, MemberUrl};
 use kstore_etcd_api::{Collector, Connections, Settings, Web};
 use kstore_mvcc::{KeyRange, RangeEnd};
@@ -75,8 +76,8 @@ pub(crate) struct Config {
     pub(crate) notes: Vec<String>,
     /// The API server in the same process, if one is asked for.
     pub(crate) api: Option<ApiConfig>,
-    /// Whether the agents run here, too.
-    pub(crate) agents: bool,
+    /// The agents that run here, too.
+    pub(crate) agents: Option<Agents>,
 }
 
 impl Config {
@@ -118,7 +119,7 @@ impl Config {
             compaction: compaction(given)?,
             history: history(given)?,
             api: api_of(given, &data_dir)?,
-            agents: false,
+            agents: None,
             logs: logs_of(given)?,
             notes,
             name,
@@ -162,7 +163,12 @@ impl Config {
                     config.listen_http.clear();
                     config.advertise_client.clear();
                 }
-                config.agents = true;
+                config.agents = Some(Agents {
+                    scheduler: Some(SchedulerOptions::default()),
+                    controllers: Some(ControllerOptions::default()),
+                    hollow: hollow::Fleet::default().nodes(),
+                    ..Agents::default()
+                });
                 Asked::Serve(config)
             }
             printed @ Asked::Print(_) => printed,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use kstore_etcd_api::urls::MemberUrl;
 use kstore_etcd_api::{
     Api, Door, Exporter, Listener, Router, Serves, Settings, SyncTimes, Tls, TlsOptions,
@@ -52,12 +53,20 @@ const NEWEST_WRITES_DIVISOR: usize = 4;
 
 /// Runs a member until a signal; an error is one line.
 pub(crate) fn serve(config: Config) -> Result<(), String> {
+    serve_beside(config, Box::pin(std::future::pending()))
+}
+
+/// Work that runs while the member does. When it ends, the member stops as on a signal.
+pub(crate) type Beside<'a> = LocalBoxFuture<'a, Result<(), String>>;
+
+/// Runs a member until a signal, or until `beside` ends.
+pub(crate) fn serve_beside(config: Config, beside: Beside<'_>) -> Result<(), String> {
     if let Err(error) = kstore_host::process::raise_open_files() {
         tracing::warn!(%error, "the bound on open files stays as it is");
     }
     let api_runtime = runtime("api", api_threads())?;
     let raft_runtime = runtime("raft", 1)?;
-    let result = api_runtime.block_on(run(config, &raft_runtime));
+    let result = api_runtime.block_on(run(config, &raft_runtime, beside));
     // Whatever still runs is not waited for: the member has stopped, or has told why it ended.
     raft_runtime.shutdown_background();
     api_runtime.shutdown_background();
@@ -98,7 +107,7 @@ impl Machine {
     }
 }
 
-async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
+async fn run(config: Config, raft_runtime: &Runtime, beside: Beside<'_>) -> Result<(), String> {
     let mut signals = Signals::open()?;
     let machine = Machine::open();
     let (mut options, mut host) = (start_options(&config), host_parts(&machine));
@@ -139,11 +148,12 @@ async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
         tokio::spawn(compactor::run(member.clone(), compaction));
     }
     let mut kubernetes = Kubernetes::default();
-    tokio::select! {
+    let outcome = tokio::select! {
         reason = member.stopped() => return Err(format!("member ended: {reason}")),
         failed = kubernetes.run(config, &member, &machine) => return Err(failed),
-        () = signals.stop() => {}
-    }
+        ended = beside => ended,
+        () = signals.stop() => Ok(()),
+    };
     tracing::info!("stopping");
     // In memory there is nothing to save, and no write is worth waiting for.
     if medium == Medium::Disk {
@@ -154,7 +164,7 @@ async fn run(config: Config, raft_runtime: &Runtime) -> Result<(), String> {
         exporter.end().await;
     }
     tracing::info!("stopped");
-    Ok(())
+    outcome
 }
 
 /// What of Kubernetes runs in this process.
@@ -191,9 +201,11 @@ impl Kubernetes {
         let started = self.api_server.insert(ApiServer::start(api, storage, host).await?);
         tracing::info!(address = %started.address, "the API server listens");
         started.ready().await;
-        if config.agents {
-            self.agents = Some(Embedded::start(Arc::clone(&started.server), &api.dir)?);
-            greeting::greet(config, started.address).await;
+        if let Some(agents) = config.agents.clone() {
+            self.agents = Some(Embedded::start(Arc::clone(&started.server), &api.dir, agents)?);
+            if api.kubeconfig.is_some() {
+                greeting::greet(config, started.address).await;
+            }
         }
         Ok(())
     }

@@ -12,16 +12,14 @@ use http::Request;
 use kstore_apiserver::auth::User;
 use kstore_apiserver::auth::authentication::PeerUser;
 use kstore_apiserver::server::Server;
-use kstore_cluster_agents::{
-    Agents, ControllerOptions, SchedulerOptions, Surroundings, controllers, hollow,
-};
+use kstore_cluster_agents::{Agents, Surroundings, controllers};
 use kstore_host::os::OsDisk;
 use kstore_kubernetes_client::{Actor, Answer, Client, Error, Transport};
 use tokio::task::JoinSet;
 
 use crate::kubernetes::files::read_named;
 
-/// How long agents rest after a panic. The API server goes on, so the object that caused it can be deleted.
+/// How long agents rest after a lost lease or a panic. The API server goes on, so the object that caused it can be deleted.
 const RESTART: Duration = Duration::from_secs(5);
 
 /// The controllers' flags that name keys, and the files that the API server keeps them in.
@@ -39,19 +37,17 @@ pub(crate) struct Embedded {
 
 impl Embedded {
     /// Starts them with the keys that lie in `dir`.
-    pub(crate) fn start(server: Arc<Server>, dir: &Path) -> Result<Self, String> {
-        let mut options = ControllerOptions::default();
+    pub(crate) fn start(
+        server: Arc<Server>,
+        dir: &Path,
+        mut agents: Agents,
+    ) -> Result<Self, String> {
+        let options = agents.controllers.get_or_insert_default();
         for flag in controllers::FLAGS {
             if let Some((_, file)) = KEYS.iter().find(|(name, _)| *name == flag.name) {
-                (flag.set)(&mut options, &read_named(&OsDisk, &dir.join(file))?)?;
+                (flag.set)(options, &read_named(&OsDisk, &dir.join(file))?)?;
             }
         }
-        let agents = Agents {
-            scheduler: Some(SchedulerOptions::default()),
-            controllers: Some(options),
-            hollow: hollow::Fleet::default().nodes(),
-            ..Agents::default()
-        };
         let surroundings = Surroundings::of(Client::over(Arc::new(InProcess(server))));
         let mut supervisor = JoinSet::new();
         supervisor.spawn(supervise(surroundings, agents));
