@@ -99,3 +99,17 @@ record! {
         count: Option<i32> = "count",
     }
 }
+
+/// What the folder provisioner and kubelets agree on.
+pub mod folders {
+    /// The provisioner of the storage class, and the CSI driver of its volumes, which is built into the kubelet.
+    pub const DRIVER: &str = "folders.kstore.local";
+    /// The volume attribute that names the node with the folder.
+    pub const NODE_ATTRIBUTE: &str = "node";
+    /// Followed by the name of a folder, an annotation of its Node.
+    pub const PREFIX: &str = "folders.kstore.local/";
+    /// The value by which the provisioner asks for the folder's deletion.
+    pub const DELETE: &str = "delete";
+    /// The value by which the kubelet answers.
+    pub const DELETED: &str = "deleted";
+}
