@@ -15,6 +15,7 @@ mod aggregation;
 pub mod auth;
 pub mod bootstrap;
 mod collected_roles;
+mod connect;
 mod definitions;
 mod discovery;
 pub mod housekeeping;

@@ -15,6 +15,8 @@ use crate::admission::dynamic::Configuration;
 use crate::aggregation::Aggregator;
 use crate::auth::authentication::{Anonymous, Tokens};
 use crate::auth::front_proxy::FrontProxy;
+use crate::connect::Connector;
+pub use crate::connect::KubeletOptions;
 use crate::http::budget::Budget;
 use crate::http::counts::Counts;
 use crate::managers::Trackers;
@@ -35,6 +37,8 @@ pub struct Parts {
     pub tokens: Tokens,
     /// How it proves itself to extension API servers, and which proxies may speak for users.
     pub front_proxy: FrontProxy,
+    /// How it reaches kubelets.
+    pub kubelets: KubeletOptions,
     /// Whether strangers are somebody.
     pub anonymous: Anonymous,
     /// Who vouches for clients: certificates in PEM.
@@ -79,6 +83,7 @@ pub struct Server {
     pub(crate) client_authorities: String,
     pub(crate) front_proxy: FrontProxy,
     pub(crate) aggregator: Aggregator,
+    pub(crate) connector: Connector,
     pub(crate) anonymous: Anonymous,
     pub(crate) advertised: (std::net::Ipv4Addr, u16),
     pub(crate) access: Arc<Access>,
@@ -153,6 +158,7 @@ impl Server {
             client_authorities: parts.client_authorities,
             front_proxy: parts.front_proxy,
             aggregator: Aggregator::default(),
+            connector: Connector::new(parts.kubelets)?,
             anonymous: parts.anonymous,
             advertised: parts.advertised,
             access,

@@ -24,7 +24,7 @@ use kstore_apiserver::auth::User;
 use kstore_apiserver::auth::authentication::{Anonymous, PeerUser, Tokens};
 use kstore_apiserver::auth::front_proxy::FrontProxy;
 use kstore_apiserver::http::answer;
-use kstore_apiserver::server::{Parts, Server};
+use kstore_apiserver::server::{KubeletOptions, Parts, Server};
 use kstore_apiserver::storage::Freshness;
 use kstore_apiserver::{housekeeping, storage::Storage};
 use kstore_host::os::{OsClock, OsRandom};
@@ -55,6 +55,7 @@ impl Bench {
             client_authorities: String::new(),
             front_proxy,
             anonymous: Anonymous::Allowed,
+            kubelets: KubeletOptions::default(),
             service_network: "10.96.0.0/12".to_owned(),
             advertised: (Ipv4Addr::new(192, 0, 2, 1), 6443),
         })

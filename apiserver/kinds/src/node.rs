@@ -10,7 +10,7 @@ use super::fields::columns::{AGE, NAME, age, name, or, text, wide};
 use super::fields::tree::have;
 use super::fields::{address, resource_list};
 use super::pod::validation::check_taints;
-use super::{PLAIN, Row, STATUS, Scope, with_old_status};
+use super::{PLAIN, Row, STATUS, Scope, Subresource, with_old_status};
 
 pub(super) const NODES: Row = Row {
     kind: "Node",
@@ -18,7 +18,7 @@ pub(super) const NODES: Row = Row {
     singular: "node",
     short_names: &["no"],
     scope: Scope::Cluster,
-    subresources: &[STATUS],
+    subresources: &[Subresource::proxy("NodeProxyOptions"), STATUS],
     stored_under: "minions",
     columns: &[
         NAME,

@@ -77,6 +77,26 @@ pub struct Subresource {
     pub verbs: &'static [Verb],
 }
 
+impl Subresource {
+    /// `exec`, `attach` or `portforward`, whose query is read as options of a kind.
+    pub(crate) const fn stream(name: &'static str, options: &'static str) -> Self {
+        let of = Of::Other(Kinded { group: "", version: "v1", kind: options });
+        Self { name, of, verbs: &[Verb::Create, Verb::Get] }
+    }
+
+    /// `proxy`, whose path is read as options of a kind.
+    pub(crate) const fn proxy(options: &'static str) -> Self {
+        let verbs = &[Verb::Create, Verb::Delete, Verb::Get, Verb::Patch, Verb::Update];
+        Self { verbs, ..Self::stream("proxy", options) }
+    }
+
+    /// Whether it connects the client to another server. Admission calls that `CONNECT`.
+    #[must_use]
+    pub fn connects(&self) -> bool {
+        matches!(self.name, "attach" | "exec" | "portforward" | "proxy")
+    }
+}
+
 /// The kind that a part of a resource takes and gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Of {

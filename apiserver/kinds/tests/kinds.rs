@@ -509,8 +509,6 @@ fn no_object_is_so_wrong_that_a_kind_panics() {
 
 /// Resources of upstream's groups that are served without a row, or not at all.
 const ELSEWHERE: &[&str] = &["bindings"];
-/// Parts of resources that are not served.
-const PARTS_ELSEWHERE: &[&str] = &["attach", "exec", "portforward", "proxy"];
 
 #[test]
 fn field_selectors_see_what_upstream_lets_them_see() {
@@ -651,7 +649,7 @@ fn rows_say_what_upstreams_discovery_says() {
         let said: Value = serde_json::from_str(line).unwrap();
         let text = |field: &str| said[field].as_str().unwrap_or_default();
         let (resource, part) = text("name").split_once('/').unwrap_or((text("name"), ""));
-        if ELSEWHERE.contains(&resource) || PARTS_ELSEWHERE.contains(&part) {
+        if ELSEWHERE.contains(&resource) {
             continue;
         }
         let (group, version) = text("in").split_once('/').unwrap_or((text("in"), "v1"));

@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use kstore_objects::object::{self, Object};
 use kstore_pki::Pair;
+use kstore_streams::query::percent_encoded;
 use serde_json::json;
 
 use super::User;
 use super::authentication::add_authenticated;
 use super::impersonation::unescape;
-use super::text::percent_encoded;
 
 const USER: &str = "X-Remote-User";
 const UID: &str = "X-Remote-Uid";

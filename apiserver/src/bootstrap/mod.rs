@@ -154,7 +154,21 @@ pub fn controller_bindings() -> Vec<Object> {
             }],
         }))
     };
-    names.map(binding).chain(hollow_role()).collect()
+    names.map(binding).chain(hollow_role()).chain([kubelet_client_binding()]).collect()
+}
+
+/// The user that the API server is to kubelets, as kubeadm calls it.
+pub const KUBELET_CLIENT: &str = "kube-apiserver-kubelet-client";
+
+/// That user may use the kubelets' API and nothing else, since nodes say themselves where it connects to.
+fn kubelet_client_binding() -> Object {
+    let rbac = "rbac.authorization.k8s.io";
+    object_of(json!({
+        "kind": "ClusterRoleBinding", "apiVersion": "rbac.authorization.k8s.io/v1",
+        "metadata": {"name": "kstore:apiserver-kubelet-client"},
+        "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "system:kubelet-api-admin"},
+        "subjects": [{"apiGroup": rbac, "kind": "User", "name": KUBELET_CLIENT}],
+    }))
 }
 
 /// What the hollow nodes of one process may do: they follow all nodes' leases and pods at once, which

@@ -13,60 +13,10 @@
 
 use http::Method;
 use kstore_objects::selector::fields;
+pub(crate) use kstore_streams::query::Query;
+use kstore_streams::query::percent_decoded;
 
-use crate::auth::text::percent_encoded;
 use crate::auth::{Attributes, review};
-
-/// The names and values of a query, decoded, in order.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Query(Vec<(String, String)>);
-
-impl Query {
-    pub(crate) fn parse(text: &str) -> Self {
-        let pairs = text.split('&').filter(|pair| !pair.is_empty());
-        Self(
-            pairs
-                .map(|pair| {
-                    let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-                    (decode(name, Plus::IsSpace), decode(value, Plus::IsSpace))
-                })
-                .collect(),
-        )
-    }
-
-    /// The query with its `?`, encoded so that every server reads what was read here.
-    pub(crate) fn encoded(&self) -> String {
-        let mut text = String::new();
-        for (name, value) in &self.0 {
-            text.push(if text.is_empty() { '?' } else { '&' });
-            text.push_str(&format!("{}={}", percent_encoded(name), percent_encoded(value)));
-        }
-        text
-    }
-
-    /// The first value of a name; empty if there is none.
-    pub(crate) fn get(&self, name: &str) -> &str {
-        self.0.iter().find(|(own, _)| own == name).map_or("", |(_, value)| value)
-    }
-
-    /// Every value of a name.
-    pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.0.iter().filter(move |(own, _)| own == name).map(|(_, value)| value.as_str())
-    }
-
-    /// Whether a switch is on: there, and neither `false` nor `0`.
-    pub(crate) fn is_on(&self, name: &str) -> bool {
-        let is_off = |value: &str| value == "0" || value.eq_ignore_ascii_case("false");
-        self.all(name).next().is_some_and(|value| !is_off(value))
-    }
-}
-
-/// What a plus is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Plus {
-    IsSpace,
-    IsPlus,
-}
 
 /// Whether every escape of a path is one.
 pub(crate) fn is_well_formed(path: &str) -> bool {
@@ -76,29 +26,6 @@ pub(crate) fn is_well_formed(path: &str) -> bool {
         let digits = rest.as_bytes().get(..2);
         digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
     })
-}
-
-/// Percent-decoding; what is no valid escape stays as it is.
-fn decode(text: &str, plus: Plus) -> String {
-    let hex = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let bytes = text.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while at < bytes.len() {
-        let escape = (bytes[at] == b'%' && at + 2 < bytes.len())
-            .then(|| Some(hex(bytes[at + 1])? * 16 + hex(*bytes.get(at + 2)?)?))
-            .flatten();
-        match (bytes[at], escape) {
-            (_, Some(byte)) => {
-                out.push(byte);
-                at += 2;
-            }
-            (b'+', None) if plus == Plus::IsSpace => out.push(b' '),
-            (byte, None) => out.push(byte),
-        }
-        at += 1;
-    }
-    String::from_utf8_lossy(&out).into_owned()
 }
 
 /// What a request is about.
@@ -128,7 +55,7 @@ impl Info {
     pub(crate) fn of(method: &Method, path: &str, query: &Query) -> Self {
         // Decoded before it is cut, so that an escaped slash is a slash for everybody who looks:
         // no name or namespace ever has one.
-        let path = decode(path, Plus::IsPlus);
+        let path = percent_decoded(path);
         let verb = method.as_str().to_lowercase();
         let mut info = Self { path, verb, ..Self::default() };
         let path = info.path.clone();

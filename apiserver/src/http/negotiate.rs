@@ -111,18 +111,14 @@ pub(crate) enum Offer {
     Many,
     /// Tables and metadata of custom resources, which have no protobuf form of their own.
     Custom,
-    /// A text.
-    Text,
 }
 
 impl Offer {
     /// 406 for a media type that is none of the endpoint's.
     fn nothing(self) -> Box<Status> {
-        let more = match self {
-            Self::Groups => return Box::new(Status::not_acceptable(&KNOWN)),
-            Self::Text => "text/plain, ",
-            Self::Plain | Self::Shapes | Self::Many | Self::Custom => "",
-        };
+        if self == Self::Groups {
+            return Box::new(Status::not_acceptable(&KNOWN));
+        }
         let streams = match self {
             Self::Many => {
                 ", application/json;stream=watch, application/vnd.kubernetes.protobuf;stream=watch"
@@ -130,8 +126,7 @@ impl Offer {
             _ => "",
         };
         let known = KNOWN.join(", ");
-        let text =
-            format!("406: Not Acceptable\n\nAvailable representations: {more}{known}{streams}");
+        let text = format!("406: Not Acceptable\n\nAvailable representations: {known}{streams}");
         let mut status = Status::new(406, "NotAcceptable", text);
         status.details = Some(Details::default());
         Box::new(status)
@@ -155,7 +150,6 @@ pub(crate) fn form(headers: &HeaderMap, query: &Query, offer: Offer) -> Answer<F
             "application/json" | "application/*" | "*/*" => Encoding::Json,
             "application/yaml" => Encoding::Yaml,
             "application/vnd.kubernetes.protobuf" => Encoding::Protobuf,
-            "text/plain" | "text/*" if offer == Offer::Text => Encoding::Json,
             _ => continue,
         };
         is_known = true;

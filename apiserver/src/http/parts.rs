@@ -1,4 +1,4 @@
-//! Parts of resources with behaviour of their own: scale, binding, eviction, token, log, finalize.
+//! Parts of resources with behaviour of their own: scale, binding, eviction, token, finalize.
 
 use axum::body::Body;
 use axum::response::Response;
@@ -10,7 +10,6 @@ use kstore_objects::status::Status;
 use kstore_planted::{Bug, is_planted};
 use serde_json::{Value, json};
 
-use super::answer;
 use super::resource::{Incoming, success_status};
 use crate::auth::lookup::Answer;
 use crate::auth::token_request::{self, TokenQuestion};
@@ -162,37 +161,6 @@ impl Incoming<'_> {
         }
         Ok(self.other_answer(201, answer.object))
     }
-
-    /// A node, as far as it is known nearby.
-    async fn node(&self, name: &str) -> Answer<Object> {
-        let registry = &self.server.registry;
-        let catalogue = registry.catalogue();
-        let Some(kind) = catalogue.preferred("", "nodes") else { return Ok(Object::new()) };
-        Ok(registry.nearby(kind, "", name).await?.unwrap_or_default())
-    }
-
-    /// What a pod's containers wrote. No kubelet is asked yet, and that is said.
-    pub(super) async fn log(&self, call: &Call<'_>) -> Answer<Response> {
-        let pod = self.server.registry.get(call).await?;
-        let container = chosen_container(call, &pod, self.query.get("container"))?;
-        let node = object::text(&pod, &["spec", "nodeName"]);
-        if node.is_empty() {
-            return Ok(answer::bytes(200, "text/plain", ""));
-        }
-        let node = self.node(node).await?;
-        let labels = object::map(&node, &["metadata", "labels"]);
-        let hollow = labels.and_then(|labels| labels.get("kstore.io/hollow"));
-        if hollow.and_then(Value::as_str) == Some("true") {
-            let text = format!(
-                "container {container} of pod {} runs on a hollow node: no process was started, \
-                 so there is no log\n",
-                call.name
-            );
-            return Ok(answer::bytes(200, "text/plain", text));
-        }
-        let why = "logs of nodes that are not hollow are not served yet";
-        Err(Box::new(Status::new(501, "NotImplemented", why)))
-    }
 }
 
 /// What a patch made of a Scale, if it is one still.
@@ -260,35 +228,4 @@ fn schedule(pod: &mut Object, now: &str) {
         "lastProbeTime": null, "lastTransitionTime": now,
     });
     object::set_condition(pod, condition);
-}
-
-/// The container whose log is meant.
-fn chosen_container<'a>(call: &Call<'_>, pod: &'a Object, asked: &'a str) -> Answer<&'a str> {
-    let names = |field: &str| {
-        let list = object::list(pod, &["spec", field]);
-        list.iter().filter_map(|one| one.get("name")?.as_str()).collect::<Vec<_>>()
-    };
-    let own = names("containers");
-    let (init, ephemeral) = (names("initContainers"), names("ephemeralContainers"));
-    let bad = |why: String| Box::new(Status::bad_request(why));
-    if !asked.is_empty() {
-        let known = own.iter().chain(&init).chain(&ephemeral).any(|name| *name == asked);
-        return if known {
-            Ok(asked)
-        } else {
-            Err(bad(format!("container {asked} is not valid for pod {}", call.name)))
-        };
-    }
-    if let [one] = own.as_slice() {
-        return Ok(one);
-    }
-    let mut why = format!(
-        "a container name must be specified for pod {}, choose one of: [{}]",
-        call.name,
-        own.join(" ")
-    );
-    if !init.is_empty() {
-        why.push_str(&format!(" or one of the init containers: [{}]", init.join(" ")));
-    }
-    Err(bad(why))
 }

@@ -10,8 +10,9 @@ use axum::response::Response;
 use http::header::{AUTHORIZATION, CACHE_CONTROL, WARNING};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
-use kstore_kinds::Catalogue;
+use kstore_kinds::{Catalogue, Kind, Subresource};
 use kstore_objects::status::Status;
+use kstore_streams::{LONGEST_SESSION, handshake};
 use tokio::time::timeout;
 
 use super::answer::{self, Asked, Gzip};
@@ -27,6 +28,7 @@ use crate::aggregation::{Backend, proxy};
 use crate::auth::authentication::{PeerUser, authenticate};
 use crate::auth::lookup::Answer;
 use crate::auth::{self, Attributes, User, impersonation};
+use crate::connect::Connect;
 use crate::server::Server;
 use crate::{definitions, discovery};
 
@@ -140,9 +142,25 @@ impl Stages<'_> {
         let forwarded = proxy::forward(self.server, backend, user, self.parts, self.query, body);
         let mut response = timeout(REQUEST, forwarded).await.map_err(|_| timed_out())??;
         if proxy::is_long_running(self.info) {
-            response.extensions_mut().insert(Lasts(proxy::LONGEST));
+            response.extensions_mut().insert(Lasts(LONGEST_SESSION));
         }
         Ok(Outgoing::from(response).keeping(place))
+    }
+
+    async fn connect(
+        &self,
+        user: &User,
+        kind: &Arc<Kind>,
+        part: Subresource,
+        body: Body,
+    ) -> Outgoing {
+        let Self { server, parts: request, query, info, .. } = *self;
+        let warnings = Mutex::default();
+        let connect =
+            Connect { server, user, request, query, info, kind, part, warnings: &warnings };
+        let mut response = connect.answer(body).await.unwrap_or_else(|status| self.failed(&status));
+        response.extensions_mut().insert(Lasts(LONGEST_SESSION));
+        Outgoing { response, warnings: warnings.into_inner().unwrap_or_default() }
     }
 
     async fn who(&self) -> Answer<User> {
@@ -150,6 +168,10 @@ impl Stages<'_> {
         // A token that is no text is one that nobody has.
         let header = self.parts.headers.get(AUTHORIZATION);
         let header = header.map(|value| String::from_utf8_lossy(value.as_bytes()));
+        let header = header.or_else(|| {
+            handshake::bearer_token(&self.parts.headers)
+                .map(|token| format!("Bearer {token}").into())
+        });
         let (tokens, now) = (&server.tokens, server.registry.now());
         let registry = server.registry.as_ref();
         authenticate(self.peer, header.as_deref(), server.anonymous, tokens, now, registry).await
@@ -183,6 +205,9 @@ impl Stages<'_> {
     async fn work(&self, user: &User, route: &Route, body: Body) -> Answer<Outgoing> {
         let asked = match route {
             Route::Document => return self.document().await.map(Outgoing::from),
+            Route::Connect(kind, part) => {
+                return Ok(Box::pin(self.connect(user, kind, *part, body)).await);
+            }
             route => self.asked(route.offer())?,
         };
         let incoming = Incoming {
@@ -197,7 +222,7 @@ impl Stages<'_> {
             room: Mutex::default(),
         };
         match route {
-            Route::Document => Err(Box::new(Status::no_such_path())),
+            Route::Document | Route::Connect(..) => Err(Box::new(Status::no_such_path())),
             Route::Review(review) => incoming.review(review, body).await,
             Route::Resource(target) => {
                 resource::handle(incoming, target, body, &|status| self.failed(status)).await

@@ -113,7 +113,6 @@ impl Incoming<'_> {
             Action::ListComponents => self.components(call).await,
             Action::Evict => self.evict(call, body).await,
             Action::MakeToken => self.token(call, body).await,
-            Action::ReadLog => self.log(call).await,
         }
     }
 

@@ -3,6 +3,7 @@
 //! ```text
 //!   Info ─► Route ─┬─ Document                    health, discovery, schemas, or nothing
 //!                  ├─ Review                      a question that is answered and forgotten
+//!                  ├─ Connect                     logs, streams and proxies: another server answers
 //!                  └─ Resource: kind, part, Action
 //! ```
 //!
@@ -28,6 +29,8 @@ pub(crate) enum Route {
     Document,
     /// It asks a question.
     Review(&'static Review),
+    /// It is answered by a kubelet, a pod or a service.
+    Connect(Arc<Kind>, Subresource),
     /// It does something with a resource.
     Resource(Target),
 }
@@ -66,7 +69,6 @@ pub(crate) enum Action {
     ListComponents,
     Evict,
     MakeToken,
-    ReadLog,
 }
 
 /// How long a request may take, and which others it stands in line with.
@@ -87,6 +89,12 @@ impl Route {
         if !info.is_resource {
             return Ok(Self::Document);
         }
+        if let Some((kind, part)) = connecting_part(catalogue, info) {
+            if !connects_by(&part, info, method) {
+                return Err(not_allowed());
+            }
+            return Ok(Self::Connect(Arc::clone(kind), part));
+        }
         if method == Method::HEAD {
             return Err(not_allowed());
         }
@@ -99,9 +107,8 @@ impl Route {
     /// In which forms it answers.
     pub(crate) fn offer(&self) -> Offer {
         match self {
-            Self::Document | Self::Review(_) => Offer::Plain,
+            Self::Document | Self::Review(_) | Self::Connect(..) => Offer::Plain,
             Self::Resource(target) => match target.action {
-                Action::ReadLog => Offer::Text,
                 _ if target.kind.custom().is_some()
                     && target.part.is_none_or(|it| it.of == Of::Own) =>
                 {
@@ -118,10 +125,37 @@ impl Class {
     /// That of a request whose route may not be known.
     pub(crate) fn of(route: Option<&Route>, method: &Method) -> Self {
         match route {
-            Some(Route::Resource(Target { action: Action::Watch, .. })) => Self::Long,
+            Some(Route::Connect(..) | Route::Resource(Target { action: Action::Watch, .. })) => {
+                Self::Long
+            }
             _ if matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) => Self::Reading,
             _ => Self::Writing,
         }
+    }
+}
+
+/// The subresource at a path, if another server answers for it.
+fn connecting_part<'a>(
+    catalogue: &'a Catalogue,
+    info: &Info,
+) -> Option<(&'a Arc<Kind>, Subresource)> {
+    if info.subresource.is_empty() || !(info.rest.is_empty() || info.subresource == "proxy") {
+        return None;
+    }
+    let kind = catalogue.resource(&info.group, &info.version, &info.resource)?;
+    let part =
+        kind.subresource(&info.subresource).filter(|it| it.connects() || it.name == "log")?;
+    let names_one = !matches!(&*info.name, "" | "." | "..")
+        && kind.is_namespaced() != info.namespace.is_empty();
+    names_one.then_some((kind, *part))
+}
+
+/// Whether such a subresource takes a request's method.
+fn connects_by(part: &Subresource, info: &Info, method: &Method) -> bool {
+    let has_verb = Verb::named(&info.verb).is_some_and(|verb| part.verbs.contains(&verb));
+    match part.name {
+        "proxy" => has_verb || method == Method::OPTIONS,
+        _ => has_verb && method != Method::HEAD,
     }
 }
 
@@ -201,7 +235,6 @@ fn of_part(part: &'static str, verb: Verb) -> Option<Action> {
         ("binding", Verb::Create) => Action::Bind,
         ("eviction", Verb::Create) => Action::Evict,
         ("token", Verb::Create) => Action::MakeToken,
-        ("log", Verb::Get) => Action::ReadLog,
         _ => return None,
     })
 }

@@ -87,6 +87,24 @@ pub(super) const LOG: &[Parameter] = &[
     ("timestamps", Of::Truth),
 ];
 
+/// Of a subresource that connects to another server.
+pub(super) fn of_connection(subresource: &str) -> &'static [Parameter] {
+    const EXEC: &[Parameter] = &[
+        ("command", Of::Text),
+        ("container", Of::Text),
+        ("stderr", Of::Truth),
+        ("stdin", Of::Truth),
+        ("stdout", Of::Truth),
+        ("tty", Of::Truth),
+    ];
+    match subresource {
+        "exec" => EXEC,
+        "attach" => &EXEC[1..],
+        "portforward" => &[("ports", Of::Number)],
+        _ => &[("path", Of::Text)],
+    }
+}
+
 /// A parameter of a query, as a document says it of an action.
 pub(super) fn in_query(texts: &Texts, action: &str, (name, of): Parameter) -> Value {
     let of = match of {

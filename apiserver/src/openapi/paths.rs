@@ -256,6 +256,10 @@ impl<'a, 's> Paths<'a, 's> {
         if sub.name == "log" {
             return vec![("get", self.log(subject))];
         }
+        if sub.connects() {
+            let methods = if sub.name == "proxy" { &METHODS[..] } else { &["get", "post"] };
+            return methods.iter().map(|method| (*method, self.connect(subject, method))).collect();
+        }
         let mut all = Vec::new();
         for verb in sub.verbs {
             match verb {
@@ -311,6 +315,20 @@ impl<'a, 's> Paths<'a, 's> {
         let text = content(&[JSON, PROTOBUF, YAML, "text/plain"], &json!({"type": "string"}));
         let parameters = parameters::LOG.to_vec();
         Operation { parameters, gives: text, ..self.read(subject) }
+    }
+
+    fn connect(&self, subject: Subject<'a, '_>, method: &str) -> Operation<'a> {
+        let Subject { about, name, kind, part } = subject;
+        Operation {
+            id: self.id("connect", &format!("{}{name}", big(method))),
+            description: format!("connect {} requests to {part} of {kind}", method.to_uppercase()),
+            action: "connect",
+            about,
+            parameters: parameters::of_connection(part).to_vec(),
+            body: None,
+            gives: content(&["*/*"], &json!({"type": "string"})),
+            codes: &[OK],
+        }
     }
 
     fn create(&mut self, subject: Subject<'a, '_>) -> Operation<'a> {
@@ -380,10 +398,15 @@ impl<'a, 's> Paths<'a, 's> {
         };
         let mut shared: Vec<Parameter> =
             operations[0].1.parameters.iter().filter(|own| everywhere(own)).copied().collect();
-        shared.push(parameters::PRETTY);
         let texts = self.schemas.texts();
         let first = &operations[0].1;
-        let in_query = |one: &Parameter| parameters::in_query(texts, first.action, *one);
+        let described_by = if first.action == "connect" {
+            first.about.2
+        } else {
+            shared.push(parameters::PRETTY);
+            first.action
+        };
+        let in_query = |one: &Parameter| parameters::in_query(texts, described_by, *one);
         let mut written: Vec<Value> = shared.iter().map(in_query).collect();
         if path.contains("{name}") {
             written.push(parameters::in_path("name", format!("name of the {}", first.about.2)));

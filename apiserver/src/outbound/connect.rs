@@ -19,7 +19,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 /// How long connecting and the handshake may take. The pool goes on connecting after a request has given up.
-const CONNECT: Duration = Duration::from_secs(30);
+pub(super) const CONNECT: Duration = Duration::from_secs(30);
 
 /// Opens the connections of a client.
 #[derive(Debug, Clone)]
@@ -29,21 +29,28 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    pub(super) fn new(tls: ClientConfig, name: &str) -> Result<Self, String> {
+    pub(super) fn new(tls: Arc<ClientConfig>, name: &str) -> Result<Self, String> {
         let name = ServerName::try_from(name.to_owned()).map_err(|why| format!("{name}: {why}"))?;
-        Ok(Self { tls: Arc::new(tls), name })
+        Ok(Self { tls, name })
     }
 
     async fn open(self, address: &str) -> Result<Stream, String> {
-        let socket = TcpStream::connect(address).await.map_err(|error| match error.kind() {
-            ErrorKind::ConnectionRefused => {
-                format!("dial tcp {address}: connect: connection refused")
-            }
-            _ => format!("dial tcp {address}: {error}"),
-        })?;
+        let socket =
+            TcpStream::connect(address).await.map_err(|why| dial_failure(address, &why))?;
         drop(socket.set_nodelay(true));
+        self.secure(socket).await
+    }
+
+    pub(super) async fn secure(self, socket: TcpStream) -> Result<Stream, String> {
         let stream = TlsConnector::from(self.tls).connect(self.name, socket).await;
         stream.map(Stream).map_err(|error| handshake_failure(&error))
+    }
+}
+
+pub(super) fn dial_failure(address: &str, error: &io::Error) -> String {
+    match error.kind() {
+        ErrorKind::ConnectionRefused => format!("dial tcp {address}: connect: connection refused"),
+        _ => format!("dial tcp {address}: {error}"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Requests that the API server sends itself: to webhooks and to aggregated API servers.
+//! Requests that the API server sends itself: to webhooks, aggregated API servers, kubelets and pods.
 //!
 //! ```text
 //!   Destination ─► address (a URL's host, or an endpoint of a service) ─► pooled TLS connection ─► HTTP/1.1
@@ -10,6 +10,8 @@
 
 mod connect;
 mod destination;
+mod endpoint;
+pub(crate) mod relay;
 mod trust;
 pub(crate) mod webhook;
 
@@ -28,6 +30,7 @@ use crate::auth::lookup::Lookup;
 
 use connect::Connector;
 pub(crate) use destination::{Destination, SERVICE_LABEL, SLICES, ready_endpoints};
+pub(crate) use endpoint::Endpoint;
 pub(crate) use trust::Trust;
 
 /// How long an idle connection is kept. Servers close theirs after 5 to 90 seconds, and a request that is sent at
@@ -51,7 +54,7 @@ impl Client {
         trust: &Trust,
         identity: Option<&Pair>,
     ) -> Result<Self, String> {
-        let connector = Connector::new(trust.config(identity)?, &destination.server_name())?;
+        let connector = Connector::new(trust.config(identity)?.into(), &destination.server_name())?;
         let http = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE)

@@ -39,7 +39,7 @@ impl Trust {
         }
     }
 
-    pub(super) fn config(&self, identity: Option<&Pair>) -> Result<ClientConfig, String> {
+    pub(crate) fn config(&self, identity: Option<&Pair>) -> Result<ClientConfig, String> {
         let provider = Arc::new(ring::default_provider());
         let algorithms = provider.signature_verification_algorithms;
         let builder = ClientConfig::builder_with_provider(provider)
@@ -98,7 +98,7 @@ impl Roots {
 /// envtest and self-signed webhooks rely on.
 #[derive(Debug)]
 struct Verifier {
-    /// `None` accepts every certificate.
+    /// `None` accepts every certificate, even one whose key is too old for its signature to be checked.
     roots: Option<Arc<Roots>>,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -147,6 +147,9 @@ impl ServerCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.roots.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         verify_tls12_signature(message, leaf, signature, &self.algorithms)
     }
 
@@ -156,6 +159,9 @@ impl ServerCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.roots.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         verify_tls13_signature(message, leaf, signature, &self.algorithms)
     }
 

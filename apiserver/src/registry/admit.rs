@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use kstore_kinds::{Catalogue, Kind};
+use kstore_kinds::{Catalogue, Kind, Subresource};
 use kstore_objects::object::{self, Object};
 use kstore_objects::status::Status;
 
@@ -33,7 +33,7 @@ pub(super) enum Step {
 
 impl Registry {
     /// Admits what is sent to act on an object and is not stored itself: a binding, an eviction, a
-    /// request for a token.
+    /// request for a token, the options of a connection.
     pub(crate) async fn admit_act(&self, call: &Call<'_>, sent: &mut Object) -> Answer<()> {
         self.admit(call, Step::Mutate, Some(sent), None).await?;
         self.admit(call, Step::Validate, Some(sent), None).await
@@ -158,6 +158,9 @@ fn request<'a>(
         user: call.user,
         operation: match (&object, old) {
             (None, _) => Operation::Delete,
+            _ if call.kind.subresource(call.subresource).is_some_and(Subresource::connects) => {
+                Operation::Connect
+            }
             (Some(_), None) => Operation::Create,
             (Some(_), Some(_)) => Operation::Update,
         },

@@ -241,18 +241,6 @@ impl Registry {
         let lease = if kind.expires { self.lease_of(kind, new).await? } else { current.lease };
         Ok(Some(Guarded { key: current.key.clone(), expected: current.mod_revision, value, lease }))
     }
-
-    /// What the nearest member has of an object; for reads that only inform.
-    pub(crate) async fn nearby(
-        &self,
-        kind: &Kind,
-        namespace: &str,
-        name: &str,
-    ) -> Answer<Option<Object>> {
-        let key = stored::key(kind, namespace, name);
-        let got = self.storage.get(key, Freshness::NotOlderThan(0)).await.map_err(failure)?;
-        got.stored.map(|stored| self.object_of(kind, &stored)).transpose()
-    }
 }
 
 /// What became of a write.

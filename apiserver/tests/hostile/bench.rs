@@ -14,7 +14,7 @@ use kstore_apiserver::auth::User;
 use kstore_apiserver::auth::authentication::{Anonymous, PeerUser, Tokens};
 use kstore_apiserver::housekeeping;
 use kstore_apiserver::http::answer;
-use kstore_apiserver::server::{Parts, Rules, Server};
+use kstore_apiserver::server::{KubeletOptions, Parts, Rules, Server};
 use kstore_apiserver::storage::{
     Condition, Freshness, Got, Guarded, ListQuery, Listed, Storage, StorageFuture, WatchStream,
     Written,
@@ -165,6 +165,7 @@ impl Bench {
             client_authorities: String::new(),
             front_proxy: Default::default(),
             anonymous: Anonymous::Allowed,
+            kubelets: KubeletOptions::default(),
             service_network: "10.96.0.0/12".to_owned(),
             advertised: (Ipv4Addr::new(192, 0, 2, 1), 6443),
         };

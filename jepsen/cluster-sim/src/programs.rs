@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use kstore_apiserver::auth::authentication::{Anonymous, Tokens};
 use kstore_apiserver::auth::front_proxy::FrontProxy;
 use kstore_apiserver::housekeeping;
-use kstore_apiserver::server::{Parts, Server};
+use kstore_apiserver::server::{KubeletOptions, Parts, Server};
 use kstore_cluster_agents::{
     Agents, Clock, ControllerOptions, Error, HollowOptions, Leadership, SchedulerOptions,
     Surroundings,
@@ -42,6 +42,7 @@ pub(crate) fn server(cluster: &Cluster, process: &Arc<Process>) -> Life {
         front_proxy: FrontProxy::default(),
         anonymous: Anonymous::Allowed,
         client_authorities: String::new(),
+        kubelets: KubeletOptions::default(),
         service_network: "10.96.0.0/12".to_owned(),
         advertised: (Ipv4Addr::new(192, 0, 2, process.number), 6443),
     });

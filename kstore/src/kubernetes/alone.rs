@@ -23,6 +23,7 @@ use super::agents::stopped;
 use super::files::read_named;
 use super::flags::{Given, Unknown};
 use super::front_proxy::FrontProxyFlags;
+use super::kubelets::KubeletFlags;
 use super::{ApiConfig, ApiHost, ApiServer, OwnKeys};
 use crate::server::logs::{self, Logs};
 use crate::version::KUBERNETES;
@@ -97,6 +98,11 @@ and a key for tokens, which lie in the store. The flags are kube-apiserver's; ea
   --requestheader-allowed-names NAME,...   the common names of such proxies (any)
   --requestheader-username-headers, --requestheader-uid-headers, --requestheader-group-headers,
   --requestheader-extra-headers-prefix NAME,...   the headers in which they name a user
+  --kubelet-client-certificate, --kubelet-client-key FILE   what kubelets see of this server,
+                                     instead of a certificate from the cluster's authority
+  --kubelet-certificate-authority FILE   who vouches for kubelets (they are not verified)
+  --kubelet-preferred-address-types TYPE,...   which address of a node is used (InternalIP first)
+  --kubelet-port N                   the port of a kubelet whose node names none (10250)
   --anonymous-auth BOOL              whether strangers may look at health (true)
   --authorization-mode MODE          Node,RBAC or AlwaysAllow (Node,RBAC)
   --disable-admission-plugins NAME,...   checks to leave out
@@ -268,6 +274,16 @@ fn own_keys(given: &Given) -> Result<OwnKeys, String> {
                 group: given.list("requestheader-group-headers"),
                 extra_prefixes: given.list("requestheader-extra-headers-prefix"),
             },
+        },
+        kubelets: KubeletFlags {
+            client: pair(given, "kubelet-client-certificate", "kubelet-client-key")?,
+            authorities: path("kubelet-certificate-authority"),
+            address_types: given.list("kubelet-preferred-address-types"),
+            port: given
+                .value("kubelet-port")
+                .map(str::parse)
+                .transpose()
+                .map_err(|why| format!("--kubelet-port: {why}"))?,
         },
         tokens: path("token-auth-file"),
         accepts_bootstrap_tokens: given.switch("enable-bootstrap-token-auth")?.unwrap_or(false),

@@ -14,6 +14,7 @@ mod files;
 mod fixed_tokens;
 mod flags;
 mod front_proxy;
+mod kubelets;
 mod local;
 mod serve;
 mod shared;

@@ -24,6 +24,7 @@ use tokio::time::sleep;
 
 use super::files::{Maker, read_named};
 use super::front_proxy::FrontProxyFlags;
+use super::kubelets::KubeletFlags;
 use super::shared::{self, Agreed, Shared};
 
 /// What the command line says about the API server.
@@ -73,6 +74,8 @@ pub(crate) struct OwnKeys {
     pub(crate) accepts_bootstrap_tokens: bool,
     /// Certificates and headers of front proxies.
     pub(crate) front_proxy: FrontProxyFlags,
+    /// Certificates and addresses of kubelets.
+    pub(crate) kubelets: KubeletFlags,
 }
 
 impl OwnKeys {
@@ -133,6 +136,7 @@ impl ApiServer {
             tokens: keys.tokens,
             client_authorities: keys.clients.join("\n"),
             front_proxy,
+            kubelets: config.own.kubelets.load(&maker, keys.authority.as_ref())?,
             anonymous: config.anonymous,
             service_network: config.services.clone(),
             advertised: (advertised, address.port()),

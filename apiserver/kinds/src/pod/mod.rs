@@ -37,6 +37,7 @@ pub(super) const PODS: Row = Row {
     scope: Scope::Namespaced,
     verbs: ALL_VERBS,
     subresources: &[
+        Subresource::stream("attach", "PodAttachOptions"),
         Subresource {
             name: "binding",
             of: Of::Other(Kinded { group: "", version: "v1", kind: "Binding" }),
@@ -48,7 +49,10 @@ pub(super) const PODS: Row = Row {
             verbs: &[Verb::Create],
         },
         Subresource { name: parts::DEBUGGING, ..STATUS },
+        Subresource::stream("exec", "PodExecOptions"),
         Subresource { name: "log", of: Of::Own, verbs: &[Verb::Get] },
+        Subresource::stream("portforward", "PodPortForwardOptions"),
+        Subresource::proxy("PodProxyOptions"),
         Subresource { name: parts::RESIZE, ..STATUS },
         STATUS,
     ],
@@ -135,12 +139,24 @@ fn default(pod: &mut Object) {
     }
     requests_of_whole(spec);
     have(pod, "status");
+    agree_on_pod_ips(object::map_mut(pod, &["status"]));
     for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
         each(pod, &["status", list], |container| {
             resource_list::normalise_list(container, &["allocatedResources"]);
             resource_list::normalise_list(container, &["resources", "limits"]);
             resource_list::normalise_list(container, &["resources", "requests"]);
         });
+    }
+}
+
+/// `podIP` is the first of `podIPs`. Where they differ, the older field wins.
+fn agree_on_pod_ips(status: &mut Object) {
+    let single = object::text(status, &["podIP"]).to_owned();
+    let first = object::objects(status, &["podIPs"]).next().map(|it| object::text(it, &["ip"]));
+    match first.unwrap_or_default().to_owned() {
+        first if first == single => {}
+        first if single.is_empty() => object::set(status, &["podIP"], first),
+        _ => object::set(status, &["podIPs"], serde_json::json!([{"ip": single}])),
     }
 }
 

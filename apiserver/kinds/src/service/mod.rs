@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::fields::columns::{self, AGE, NAME, age, count, name, text, wide};
 use super::fields::names;
 use super::fields::tree::{each, fill};
-use super::{PLAIN, Row, STATUS};
+use super::{PLAIN, Row, STATUS, Subresource};
 
 pub(super) const SERVICES: Row = Row {
     kind: "Service",
@@ -21,7 +21,7 @@ pub(super) const SERVICES: Row = Row {
     singular: "service",
     short_names: &["svc"],
     categories: &["all"],
-    subresources: &[STATUS],
+    subresources: &[Subresource::proxy("ServiceProxyOptions"), STATUS],
     stored_under: "services/specs",
     columns: &[
         NAME,

@@ -96,7 +96,8 @@ impl Criteria {
     fn selects_object(&self, request: &Request<'_>) -> Answer<bool> {
         let selector = self.objects.as_ref().map_err(Status::internal)?;
         let mut both = request.object.as_deref().into_iter().chain(request.old);
-        Ok(selector.is_empty() || both.any(|object| selector.selects(object)))
+        let has_labels = request.operation != Operation::Connect;
+        Ok(selector.is_empty() || (has_labels && both.any(|object| selector.selects(object))))
     }
 
     async fn selects_namespace(&self, request: &Request<'_>, context: Context<'_>) -> Answer<bool> {

@@ -130,6 +130,10 @@ impl<'a> View<'a> {
     fn settle(&self, made: &mut Object) -> Result<(), String> {
         let kinded = self.kinded();
         schema::proto::name_kind(made, &kinded.api_version(), kinded.kind);
+        if self.request.operation == Operation::Connect {
+            // Options have no schema and are not stored: what is read of them is checked then.
+            return Ok(());
+        }
         if self.kind_of_part().is_some() {
             let id = types().kind(kinded.group, kinded.version, kinded.kind);
             return schema::decode::check(id.ok_or("the kind has no schema")?, made).map(drop);
