@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   prepare ─► default namespaces, roles, classes: those that are missing, together
-//!           ─► roles, bindings, pods, webhooks, policies and APIServices read and followed
+//!           ─► roles, bindings, pods, volumes, webhooks, policies and APIServices read and followed
 //!           ─► local APIServices registered ─► ready
 //!           ─► rules of roles that collect others' ([`crate::collected_roles`])
 //!           ─► the `kubernetes` service and its endpoints; events beyond an hour go by their lease
@@ -109,7 +109,7 @@ async fn prepare(server: &Server) -> Answer<()> {
     // One look for all: what another server writes meanwhile refuses the writes, which are guarded.
     let mut freshness = Freshness::Latest;
     let now = metadata::timestamp(registry.now());
-    let range = bootstrap::service_range(&registry.network.to_string(), &now);
+    let range = bootstrap::service_range(&registry.network.cidrs(), &now);
     let all = bootstrap::objects().into_iter().chain(bootstrap::controller_bindings());
     let mut authorities = bootstrap::client_authorities(&server.client_authorities);
     server.front_proxy.publish(&mut authorities);
@@ -162,13 +162,15 @@ impl Server {
 }
 
 /// What is kept in memory: group and plural name.
-const FOLLOWED: [(&str, &str); 6] = [
+const FOLLOWED: [(&str, &str); 8] = [
     (api_service::GROUP, api_service::RESOURCE),
     ("rbac.authorization.k8s.io", "clusterroles"),
     ("rbac.authorization.k8s.io", "clusterrolebindings"),
     ("rbac.authorization.k8s.io", "roles"),
     ("rbac.authorization.k8s.io", "rolebindings"),
     ("", "pods"),
+    ("", "persistentvolumes"),
+    ("storage.k8s.io", "volumeattachments"),
 ];
 
 /// Reads all objects of a kind, says so, and follows what happens to them.
@@ -255,9 +257,11 @@ impl Server {
             None if kind.group == dynamic::GROUP => {
                 self.registry.admission.take(&kind.resource, name, object.as_ref());
             }
-            None => {
-                self.access.change_nodes(|nodes| nodes.apply_pod(object.as_ref(), namespace, name))
-            }
+            None => self.access.change_nodes(|nodes| match &*kind.resource {
+                "persistentvolumes" => nodes.apply_volume(object.as_ref(), name),
+                "volumeattachments" => nodes.apply_attachment(object.as_ref(), name),
+                _ => nodes.apply_pod(object.as_ref(), namespace, name),
+            }),
         }
     }
 }

@@ -234,3 +234,29 @@ fn only_members_of_the_group_are_nodes() {
     odd.groups.clear();
     assert_eq!(identity(&odd), NodeIdentity::Other);
 }
+
+#[test]
+fn a_node_reaches_the_volume_of_its_pods_claim_and_its_own_attachments() {
+    let secret = |name| json!({"namespace": "csi", "name": name});
+    let volume = json!({"spec": {
+        "claimRef": {"namespace": "ns", "name": "data"},
+        "csi": {"nodeStageSecretRef": secret("stage"), "controllerPublishSecretRef": secret("admin")},
+    }});
+    let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
+    let mut graph = NodeGraph::default();
+    graph.apply_volume(volume.as_object(), "disk");
+    graph.apply_pod(json!({"spec": {"nodeName": "a", "volumes": volumes}}).as_object(), "ns", "p");
+    graph.apply_attachment(json!({"spec": {"nodeName": "a"}}).as_object(), "attached");
+    for (resource, namespace, name) in [
+        ("persistentvolumes", "", "disk"),
+        ("secrets", "csi", "stage"),
+        ("volumeattachments", "", "attached"),
+    ] {
+        assert!(graph.reaches("a", resource, namespace, name), "{name}");
+        assert!(!graph.reaches("b", resource, namespace, name), "{name}");
+    }
+    assert!(!graph.reaches("a", "secrets", "csi", "admin"));
+
+    graph.apply_pod(None, "ns", "p");
+    assert!(!graph.reaches("a", "persistentvolumes", "", "disk"));
+}

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod aggregation;
+mod connect;
 #[path = "support/memory.rs"]
 mod memory;
 #[path = "support/policies.rs"]
@@ -29,6 +30,7 @@ use kstore_apiserver::storage::Freshness;
 use kstore_apiserver::{housekeeping, storage::Storage};
 use kstore_host::os::{OsClock, OsRandom};
 use kstore_pki::SigningKey;
+use serde_json::json;
 
 use memory::MemoryStorage;
 use rest_cases::{Api, Door, Reply, for_each_case};
@@ -53,9 +55,12 @@ impl Bench {
             random: Arc::new(OsRandom),
             tokens: Tokens::new("https://kubernetes.default.svc", key, Vec::new()),
             client_authorities: String::new(),
+            kubelets: KubeletOptions {
+                client: front_proxy.client.clone(),
+                ..KubeletOptions::default()
+            },
             front_proxy,
             anonymous: Anonymous::Allowed,
-            kubelets: KubeletOptions::default(),
             service_network: "10.96.0.0/12".to_owned(),
             advertised: (Ipv4Addr::new(192, 0, 2, 1), 6443),
         })
@@ -128,4 +133,25 @@ async fn a_stranger_may_look_at_health_and_nothing_else() {
     assert_eq!(ask("/api/v1/pods").await, 403);
     assert_eq!(ask("/api/v1/no/such/thing").await, 403);
     assert_eq!(ask("/metrics").await, 403);
+}
+
+#[tokio::test]
+async fn a_service_holds_an_ip_address_object_and_its_node_ports_until_it_goes() {
+    let cluster = aggregation::support::Cluster::new().await;
+    let services = "/api/v1/namespaces/default/services";
+    let ports = json!([{"name": "t", "port": 53}, {"name": "u", "port": 53, "protocol": "UDP"}]);
+    let spec = json!({"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": ports});
+    cluster.create(services, json!({"metadata": {"name": "dns"}, "spec": spec})).await;
+    let spec = &cluster.json(&format!("{services}/dns")).await["spec"];
+    assert_eq!(spec["ports"][0]["nodePort"], spec["ports"][1]["nodePort"]);
+    assert!(spec["healthCheckNodePort"].is_number());
+    let address =
+        format!("/apis/networking.k8s.io/v1/ipaddresses/{}", spec["clusterIP"].as_str().unwrap());
+    assert_eq!(cluster.json(&address).await["spec"]["parentRef"]["name"], "dns");
+
+    let twin = json!({"metadata": {"name": "twin"}, "spec": spec});
+    assert_eq!(cluster.api.ask(Method::POST, services, twin.clone()).await.0, 422);
+    cluster.api.ask(Method::DELETE, &format!("{services}/dns"), json!(null)).await;
+    assert_eq!(cluster.json(&address).await["code"], 404);
+    cluster.create(services, twin).await;
 }

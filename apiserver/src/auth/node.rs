@@ -1,14 +1,16 @@
 //! What a node may: its own objects, and what the pods that run on it refer to.
 //!
 //! ```text
-//!   pods (watched) ─► NodeGraph: (kind, namespace, name) ─► nodes whose pods refer to it
+//!   node ─┬─► pod ─┬─► secret, config map, service account
+//!         │        └─► claim ─► persistent volume ─► its secrets for nodes
+//!         └─► volume attachment
 //! ```
 //!
 //! Nodes are users `system:node:<name>` in the group `system:nodes`. What is checked in the content
 //! of their writes stands in [`crate::admission::node_restriction`].
 //!
-//! Invariant: a node reaches an object through the graph exactly if a pod that is bound to the node,
-//! and that no kubelet put there itself, refers to the object.
+//! Invariant: a node reaches an object through the graph exactly if these arrows lead to it. None leads
+//! on from a pod that a kubelet put there itself.
 
 use std::collections::BTreeMap;
 
@@ -45,51 +47,96 @@ pub fn identity(user: &User) -> NodeIdentity<'_> {
     }
 }
 
+/// Where a CSI volume names the secrets that a kubelet needs. Those of the driver's controller stay closed.
+const SECRETS_FOR_NODES: [&str; 3] =
+    ["nodePublishSecretRef", "nodeStageSecretRef", "nodeExpandSecretRef"];
+
+/// Objects that are opened to holders of type `H`, each by some source such as a pod.
+#[derive(Debug, Clone, Default)]
+struct Grants<H> {
+    by_source: BTreeMap<Reference, (H, Vec<Reference>)>,
+    /// By object: its holders, and by how many sources each.
+    holders: BTreeMap<Reference, BTreeMap<H, usize>>,
+}
+
+impl<H: Ord + Clone> Grants<H> {
+    /// Replaces what a source opens, which includes itself.
+    fn set(&mut self, source: Reference, grant: Option<(H, Vec<Reference>)>) {
+        if let Some((holder, old)) = self.by_source.remove(&source) {
+            old.iter().chain([&source]).for_each(|object| self.forget(object, &holder));
+        }
+        let Some((holder, objects)) = grant else { return };
+        for object in objects.iter().chain([&source]) {
+            *self.holders.entry(object.clone()).or_default().entry(holder.clone()).or_default() +=
+                1;
+        }
+        self.by_source.insert(source, (holder, objects));
+    }
+
+    fn forget(&mut self, object: &Reference, holder: &H) {
+        let Some(holders) = self.holders.get_mut(object) else { return };
+        if let Some(count) = holders.get_mut(holder) {
+            *count -= 1;
+            if *count == 0 {
+                holders.remove(holder);
+            }
+        }
+        if holders.is_empty() {
+            self.holders.remove(object);
+        }
+    }
+}
+
 /// What refers to what.
 #[derive(Debug, Clone, Default)]
 pub struct NodeGraph {
-    /// Where each pod runs and what it refers to, by namespace and name.
-    pods: BTreeMap<(String, String), (String, Vec<Reference>)>,
-    /// By object: the nodes, and how many of their pods refer to it.
-    reached: BTreeMap<Reference, BTreeMap<String, usize>>,
+    to_nodes: Grants<String>,
+    /// To whoever reaches the claim of a namespace and a name.
+    to_claims: Grants<[String; 2]>,
 }
 
 impl NodeGraph {
     /// Takes over how a pod stands now; `None`: it is gone.
     pub fn apply_pod(&mut self, pod: Option<&Object>, namespace: &str, name: &str) {
-        let place = (namespace.to_owned(), name.to_owned());
-        if let Some((node, old)) = self.pods.remove(&place) {
-            old.iter().for_each(|reference| self.forget(reference, &node));
-        }
-        let node = pod.map(|pod| object::text(pod, &["spec", "nodeName"])).unwrap_or_default();
-        let Some(pod) = pod.filter(|_| !node.is_empty()) else { return };
-        let refers = references_of(pod, namespace, name);
-        for reference in &refers {
-            let nodes = self.reached.entry(reference.clone()).or_default();
-            *nodes.entry(node.to_owned()).or_default() += 1;
-        }
-        self.pods.insert(place, (node.to_owned(), refers));
+        let grant = pod.and_then(|pod| Some((node_of(pod)?, references_of(pod, namespace))));
+        self.to_nodes.set(reference("pods", namespace, name), grant);
     }
 
-    fn forget(&mut self, reference: &Reference, node: &str) {
-        let Some(nodes) = self.reached.get_mut(reference) else { return };
-        if let Some(count) = nodes.get_mut(node) {
-            *count -= 1;
-            if *count == 0 {
-                nodes.remove(node);
-            }
-        }
-        if nodes.is_empty() {
-            self.reached.remove(reference);
-        }
+    /// The same for a volume attachment.
+    pub fn apply_attachment(&mut self, attachment: Option<&Object>, name: &str) {
+        let grant = attachment.and_then(node_of).map(|node| (node, Vec::new()));
+        self.to_nodes.set(reference("volumeattachments", "", name), grant);
     }
 
-    /// Whether a pod of the node refers to an object.
+    /// The same for a persistent volume. Its own `claimRef` counts, since any user can name it in a claim.
+    pub fn apply_volume(&mut self, volume: Option<&Object>, name: &str) {
+        let named = |path: &[&str]| {
+            let found = object::map(volume?, path)?;
+            Some(["namespace", "name"].map(|member| object::text(found, &[member]).to_owned()))
+        };
+        let secrets = SECRETS_FOR_NODES.iter().filter_map(|member| named(&["spec", "csi", member]));
+        let secrets = secrets.map(|[namespace, name]| reference("secrets", &namespace, &name));
+        let grant = named(&["spec", "claimRef"]).map(|claim| (claim, secrets.collect()));
+        self.to_claims.set(reference("persistentvolumes", "", name), grant);
+    }
+
+    /// Whether the graph leads from a node to an object.
     #[must_use]
     pub fn reaches(&self, node: &str, resource: &str, namespace: &str, name: &str) -> bool {
-        Reference::known(resource, namespace, name)
-            .and_then(|reference| self.reached.get(&reference))
-            .is_some_and(|nodes| nodes.contains_key(node))
+        let of_storage =
+            ["persistentvolumes", "volumeattachments"].into_iter().find(|it| *it == resource);
+        let object = of_storage.map(|resource| reference(resource, namespace, name));
+        let Some(object) = object.or_else(|| Reference::known(resource, namespace, name)) else {
+            return false;
+        };
+        let holds = |object: &Reference| {
+            self.to_nodes.holders.get(object).is_some_and(|nodes| nodes.contains_key(node))
+        };
+        let mut claims = self.to_claims.holders.get(&object).into_iter().flat_map(BTreeMap::keys);
+        holds(&object)
+            || claims.any(|[namespace, name]| {
+                holds(&reference("persistentvolumeclaims", namespace, name))
+            })
     }
 
     /// Decides for nodes; has no opinion on others.
@@ -208,12 +255,18 @@ pub(crate) fn read_of_pods() -> Wanted {
     Wanted::of(pod_refs::READ.into_iter().chain(["metadata.annotations", "spec.nodeName"]))
 }
 
-fn references_of(pod: &Object, namespace: &str, name: &str) -> Vec<Reference> {
-    let itself = Reference::known("pods", namespace, name);
+fn reference(resource: &'static str, namespace: &str, name: &str) -> Reference {
+    Reference { resource, namespace: namespace.to_owned(), name: name.to_owned() }
+}
+
+fn node_of(object: &Object) -> Option<String> {
+    Some(object::text(object, &["spec", "nodeName"]).to_owned()).filter(|node| !node.is_empty())
+}
+
+fn references_of(pod: &Object, namespace: &str) -> Vec<Reference> {
     let mirrored = object::at(pod, &["metadata", "annotations", MIRROR]).is_some();
     // A mirror pod is the kubelet's own claim: it must not open anything.
-    let others = if mirrored { Vec::new() } else { references(pod, namespace) };
-    itself.into_iter().chain(others).collect()
+    if mirrored { Vec::new() } else { references(pod, namespace) }
 }
 
 fn refuse_unless(holds: bool, why: &str) -> Result<(), String> {

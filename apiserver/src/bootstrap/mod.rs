@@ -224,11 +224,11 @@ pub fn objects() -> Vec<Object> {
 
 /// The range of the services' addresses, as the server was told it and finds it good `now`.
 #[must_use]
-pub(crate) fn service_range(range: &str, now: &str) -> Object {
+pub(crate) fn service_range(cidrs: &[String], now: &str) -> Object {
     object_of(json!({
         "kind": "ServiceCIDR", "apiVersion": "networking.k8s.io/v1",
         "metadata": {"name": "kubernetes"},
-        "spec": {"cidrs": [range]},
+        "spec": {"cidrs": cidrs},
         "status": {"conditions": [{
             "type": "Ready", "status": "True", "lastTransitionTime": now, "reason": "",
             "message": "Kubernetes default Service CIDR is ready",

@@ -59,7 +59,7 @@ async fn publish(server: &Server) -> Answer<()> {
         },
         "spec": {
             "type": "ClusterIP",
-            "clusterIP": server.registry.network.address(1).to_string(),
+            "clusterIP": server.registry.network.first_address().to_string(),
             "ports": [{"name": "https", "port": 443, "protocol": "TCP", "targetPort": port}],
         },
     });

@@ -1,6 +1,6 @@
 //! The aggregation layer: registration, availability, discovery and the proxy.
 
-mod support;
+pub(crate) mod support;
 
 use std::time::Duration;
 

@@ -29,9 +29,9 @@ use crate::Bench;
 use crate::memory::MemoryStorage;
 use crate::rest_cases::Api;
 
-pub(super) const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
-pub(super) const NAME: &str = "v1.fish.example.com";
-pub(super) const FISH: &str = "/apis/fish.example.com/v1";
+pub(crate) const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+pub(crate) const NAME: &str = "v1.fish.example.com";
+pub(crate) const FISH: &str = "/apis/fish.example.com/v1";
 const HOST: &str = "fish.default.svc";
 
 /// Signs all certificates here.
@@ -41,7 +41,7 @@ fn now() -> i64 {
     OsClock::start().wall().as_secs().try_into().unwrap()
 }
 
-pub(super) fn front_proxy(name: &str) -> FrontProxy {
+pub(crate) fn front_proxy(name: &str) -> FrontProxy {
     let mut headers = RequestHeaders::standard();
     headers.username.push("X-Who".to_owned());
     FrontProxy {
@@ -69,18 +69,18 @@ fn server_tls() -> Arc<ServerConfig> {
     Arc::new(builder.with_single_cert(chain, key).unwrap())
 }
 
-pub(super) fn ok(body: &str) -> String {
+pub(crate) fn ok(body: &str) -> String {
     format!("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len())
 }
 
-pub(super) async fn read_head(stream: &mut (impl AsyncBufRead + Unpin)) -> String {
+pub(crate) async fn read_head(stream: &mut (impl AsyncBufRead + Unpin)) -> String {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head).await.unwrap_or(0) > 0 {}
     head
 }
 
 /// Starts a backend that answers discovery with these bytes; the answer is its port.
-pub(super) async fn backend(discovery: String) -> u16 {
+pub(crate) async fn backend(discovery: String) -> u16 {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let port = socket.local_addr().unwrap().port();
     let acceptor = TlsAcceptor::from(server_tls());
@@ -113,6 +113,9 @@ fn response(head: &str, discovery: String) -> String {
         "/stream" => "HTTP/1.1 200 OK\r\n\r\n{\"type\":\"ADDED\"}\n".to_owned(),
         "/echo" => "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 7\r\n\r\n".to_owned(),
         "/upgrade" => "HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n".to_owned(),
+        // It plays a kubelet, too.
+        "/containerLogs/default/p/redirect" => response("GET /redirect ", discovery),
+        "/exec/default/p/main" => response("GET /upgrade ", discovery) + head,
         "/openapi/v3" => {
             let link = json!({"serverRelativeURL": format!("/openapi/v3{FISH}?hash=1")});
             ok(&json!({"paths": {&FISH[1..]: link, "api/v1": link}}).to_string())
@@ -129,23 +132,23 @@ fn response(head: &str, discovery: String) -> String {
 }
 
 /// An API server, asked by an administrator.
-pub(super) struct Cluster {
-    pub(super) bench: Arc<Bench>,
-    pub(super) api: Api,
+pub(crate) struct Cluster {
+    pub(crate) bench: Arc<Bench>,
+    pub(crate) api: Api,
 }
 
 impl Cluster {
-    pub(super) async fn new() -> Self {
+    pub(crate) async fn new() -> Self {
         Self::on(Arc::new(MemoryStorage::default()), front_proxy("first"), "first").await
     }
 
-    pub(super) async fn on(storage: Arc<dyn Storage>, proxy: FrontProxy, name: &str) -> Self {
+    pub(crate) async fn on(storage: Arc<dyn Storage>, proxy: FrontProxy, name: &str) -> Self {
         let bench = Arc::new(Bench::on(storage, proxy).await);
         Self { api: Api::new(bench.clone(), name).await, bench }
     }
 
     /// With an APIService whose backend answers discovery with these bytes.
-    pub(super) async fn with_backend(discovery: String) -> Self {
+    pub(crate) async fn with_backend(discovery: String) -> Self {
         let cluster = Self::new().await;
         let spec = json!({"type": "ExternalName", "externalName": "127.0.0.1"});
         let service = json!({"metadata": {"name": "fish"}, "spec": spec});
@@ -154,7 +157,7 @@ impl Cluster {
         cluster
     }
 
-    pub(super) async fn register(&self, port: u16) {
+    pub(crate) async fn register(&self, port: u16) {
         let spec = json!({
             "group": "fish.example.com", "version": "v1",
             "groupPriorityMinimum": 17_900, "versionPriority": 1,
@@ -164,18 +167,18 @@ impl Cluster {
         self.create(API_SERVICES, json!({"metadata": {"name": NAME}, "spec": spec})).await;
     }
 
-    pub(super) async fn create(&self, path: &str, object: Value) {
+    pub(crate) async fn create(&self, path: &str, object: Value) {
         let (code, made) = self.api.ask(Method::POST, path, object).await;
         assert_eq!(code, 201, "{made}");
     }
 
-    pub(super) async fn patch(&self, path: &str, patch: Value) {
+    pub(crate) async fn patch(&self, path: &str, patch: Value) {
         let (code, made) = self.api.patch(path, "application/merge-patch+json", patch).await;
         assert_eq!(code, 200, "{made}");
     }
 
     /// Waits until the APIService's condition has a reason; the answer is its message.
-    pub(super) async fn until(&self, reason: &str) -> String {
+    pub(crate) async fn until(&self, reason: &str) -> String {
         let mut watch = self.api.watch(&watch_of(NAME)).await;
         loop {
             let condition = &watch.next().await["object"]["status"]["conditions"][0];
@@ -185,7 +188,7 @@ impl Cluster {
         }
     }
 
-    pub(super) async fn text(&self, path: &str, headers: &[(&str, &str)]) -> (u16, String) {
+    pub(crate) async fn text(&self, path: &str, headers: &[(&str, &str)]) -> (u16, String) {
         let request = headers.iter().fold(Request::get(path), |all, one| all.header(one.0, one.1));
         let request = request.body(Body::empty()).unwrap();
         let response = answer(&self.bench.server, Some(&self.bench.admin), request).await;
@@ -194,12 +197,12 @@ impl Cluster {
         (code, String::from_utf8(body.into()).unwrap())
     }
 
-    pub(super) async fn json(&self, path: &str) -> Value {
+    pub(crate) async fn json(&self, path: &str) -> Value {
         self.api.ask(Method::GET, path, Value::Null).await.1
     }
 
     /// The backend's version in aggregated discovery.
-    pub(super) async fn discovered(&self) -> Value {
+    pub(crate) async fn discovered(&self) -> Value {
         let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
         let (_, text) = self.text("/apis", &[("accept", accept)]).await;
         let group = &serde_json::from_str::<Value>(&text).unwrap()["items"][1];
@@ -208,7 +211,7 @@ impl Cluster {
     }
 
     /// An administrator's connection over a real socket.
-    pub(super) async fn connect(&self, stop: watch::Receiver<bool>) -> TlsStream<TcpStream> {
+    pub(crate) async fn connect(&self, stop: watch::Receiver<bool>) -> TlsStream<TcpStream> {
         let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let stream = TcpStream::connect(socket.local_addr().unwrap()).await.unwrap();
         tokio::spawn(Listener::new(socket, server_tls()).serve(self.bench.server.clone(), stop));
@@ -221,6 +224,6 @@ impl Cluster {
     }
 }
 
-pub(super) fn watch_of(name: &str) -> String {
+pub(crate) fn watch_of(name: &str) -> String {
     format!("{API_SERVICES}?watch=1&fieldSelector=metadata.name%3D{name}")
 }

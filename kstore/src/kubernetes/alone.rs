@@ -82,7 +82,7 @@ and a key for tokens, which lie in the store. The flags are kube-apiserver's; ea
   --bind-address IP                  on this address (127.0.0.1)
   --advertise-address IP             where others reach it (found out)
   --apiserver-names NAME,...         more names that its certificate is good for
-  --service-cluster-ip-range RANGE   the addresses of services (10.96.0.0/12)
+  --service-cluster-ip-range V4[,V6]   the addresses of services (10.96.0.0/12)
 
   --tls-cert-file, --tls-private-key-file FILE   instead of a certificate of its own
   --client-ca-file FILE              who else vouches for clients
@@ -246,7 +246,7 @@ fn config(program: Program, given: &Given) -> Result<Config, String> {
         advertise: parse(given, "advertise-address")?,
         dir: path("cert-dir").unwrap_or(dir),
         kubeconfig: path("kubeconfig").or(kubeconfig),
-        services: ranges.into_iter().next().unwrap_or_else(|| "10.96.0.0/12".to_owned()),
+        services: if ranges.is_empty() { "10.96.0.0/12".to_owned() } else { ranges.join(",") },
         names,
         own: own_keys(given)?,
         anonymous,
