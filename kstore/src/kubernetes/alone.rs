@@ -234,9 +234,6 @@ fn config(program: Program, given: &Given) -> Result<Config, String> {
     names.extend(given.value("external-hostname").map(str::to_owned));
     let mut notes = given.notes.clone();
     let ranges = given.list("service-cluster-ip-range");
-    if ranges.len() > 1 {
-        notes.push("of --service-cluster-ip-range the first range counts".to_owned());
-    }
     let anonymous = match given.switch("anonymous-auth")? {
         Some(false) => Anonymous::Refused,
         Some(true) | None => Anonymous::Allowed,
