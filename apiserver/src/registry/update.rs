@@ -9,10 +9,10 @@ use kstore_ownership::keep_times;
 use super::admit::Step;
 use super::apply::Wish;
 use super::create::invalid_if;
-use super::{ATTEMPTS, Call, DryRun, RACES, Registry, failure, metadata, revision, stored};
+use super::{ATTEMPTS, Call, DryRun, RACES, Registry, metadata, revision, stored};
 use crate::auth;
 use crate::auth::lookup::Answer;
-use crate::storage::{Freshness, Guarded, Stored, Written};
+use crate::storage::{Guarded, Stored, Written};
 
 /// What an update came to.
 pub(crate) enum Updated {

@@ -122,9 +122,9 @@ impl Registry {
     ) -> Answer<Vec<Guarded>> {
         let owner = format!("{namespace}/{name}");
         let mut own =
-            Vec::from_iter(self.stored_at(claim.key()).await?.filter(|it| it.value == owner));
+            Vec::from_iter(self.latest(claim.key()).await?.filter(|it| it.value == owner));
         if let Some((kind, key)) = self.ip_address_key(claim)
-            && let Some(stored) = self.stored_at(key).await?
+            && let Some(stored) = self.latest(key).await?
         {
             let address = object_of(&kind, &stored.value, stored.mod_revision)?;
             let parent = |member| object::text(&address, &["spec", "parentRef", member]);
@@ -172,7 +172,7 @@ impl Registry {
     async fn is_taken(&self, claim: Claim) -> Answer<bool> {
         let address_key = self.ip_address_key(claim).map(|(_, key)| key);
         for key in [claim.key()].into_iter().chain(address_key) {
-            if self.stored_at(key).await?.is_some() {
+            if self.latest(key).await?.is_some() {
                 return Ok(true);
             }
         }
@@ -187,7 +187,7 @@ impl Registry {
         Some((Arc::clone(kind), stored::key(kind, "", &ip.to_string())))
     }
 
-    async fn stored_at(&self, key: Bytes) -> Answer<Option<Stored>> {
+    async fn latest(&self, key: Bytes) -> Answer<Option<Stored>> {
         Ok(self.storage.get(key, Freshness::Latest).await.map_err(failure)?.stored)
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use kstore_agent_machinery::world::kinds::Watched as _;
 use kstore_cri::v1::{ContainerFilter, ContainerState, PodSandboxFilter, PodSandboxState};
 use kstore_cri::{Error, Runtime, labels};
 use kstore_kubernetes_types::core::Pod;
@@ -12,18 +13,10 @@ use serde_json::{Value, json};
 use crate::Kubelet;
 
 pub(crate) fn find(kubelet: &dyn Kubelet, namespace: &str, name: &str) -> Option<Arc<Pod>> {
-    let named = kubelet.pods().into_iter().filter(|pod| {
-        pod.metadata.namespace.as_deref() == Some(namespace)
-            && pod.metadata.name.as_deref() == Some(name)
-    });
+    let named =
+        kubelet.pods().into_iter().filter(|pod| pod.namespace() == namespace && pod.name() == name);
     // A pod that was deleted by force may still be stopping beside its successor.
-    named.max_by_key(|pod| {
-        (pod.metadata.deletion_timestamp.is_none(), pod.metadata.creation_timestamp)
-    })
-}
-
-pub(crate) fn uid(pod: &Pod) -> &str {
-    pod.metadata.uid.as_deref().unwrap_or_default()
+    named.max_by_key(|pod| (!pod.is_deleting(), pod.metadata.creation_timestamp.clone()))
 }
 
 /// The spec of a container, an init container or an ephemeral container.
@@ -40,7 +33,7 @@ pub(crate) async fn running_container(
     pod: &Pod,
     name: &str,
 ) -> Result<Option<String>, Error> {
-    let mut label_selector = labels::of_pod(uid(pod));
+    let mut label_selector = labels::of_pod(pod.uid());
     label_selector.insert(labels::CONTAINER_NAME.to_owned(), name.to_owned());
     let all =
         runtime.list_containers(ContainerFilter { label_selector, ..Default::default() }).await?;
@@ -51,7 +44,7 @@ pub(crate) async fn running_container(
 /// The runtime's id of a pod's ready sandbox.
 pub(crate) async fn ready_sandbox(runtime: &Runtime, pod: &Pod) -> Result<Option<String>, Error> {
     let filter =
-        PodSandboxFilter { label_selector: labels::of_pod(uid(pod)), ..Default::default() };
+        PodSandboxFilter { label_selector: labels::of_pod(pod.uid()), ..Default::default() };
     let all = runtime.list_pod_sandboxes(filter).await?;
     let ready = all.into_iter().filter(|it| it.state() == PodSandboxState::SandboxReady);
     Ok(ready.max_by_key(|it| it.created_at).map(|it| it.id))

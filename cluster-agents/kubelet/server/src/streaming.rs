@@ -12,6 +12,7 @@ use http::request::Parts;
 use http::{Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use kstore_agent_machinery::world::kinds::Watched as _;
 use kstore_cri::v1::{AttachRequest, ExecRequest, PortForwardRequest};
 use kstore_kubernetes_types::core::Pod;
 use kstore_streams::query::Query;
@@ -86,14 +87,12 @@ pub(crate) async fn port_forward(
 fn pod_at(server: &Server, segments: &[&str]) -> Result<Arc<Pod>, Refusal> {
     let [namespace, name, uid @ ..] = segments else { return Err(Refusal::no_such_path()) };
     pods::find(&*server.kubelet, namespace, name)
-        .filter(|pod| uid.is_empty() || uid == [pods::uid(pod)])
+        .filter(|pod| uid.is_empty() || uid == [pod.uid()])
         .ok_or_else(|| Refusal::not_found("pod does not exist"))
 }
 
 fn full_name(pod: &Pod) -> String {
-    [&pod.metadata.name, &pod.metadata.namespace]
-        .map(|it| it.as_deref().unwrap_or_default())
-        .join("_")
+    format!("{}_{}", pod.name(), pod.namespace())
 }
 
 fn stdio(query: &Query) -> Result<Stdio, Refusal> {

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
+use kstore_agent_machinery::world::kinds::Watched as _;
 use kstore_kubernetes_types::core::{ContainerState, Pod};
 use kstore_streams::query::Query;
 
@@ -41,8 +42,7 @@ impl LogOptions {
 
     /// The `containerID` of the run whose log is meant, or why there is none.
     pub(super) fn container_id<'a>(&self, pod: &'a Pod, name: &str) -> Result<&'a str, String> {
-        let pod_name = pod.metadata.name.as_deref().unwrap_or_default();
-        let subject = format!("container {name:?} in pod {pod_name:?}");
+        let subject = format!("container {name:?} in pod {:?}", pod.name());
         let lists = pod.status.iter().flat_map(|it| {
             [&it.container_statuses, &it.init_container_statuses, &it.ephemeral_container_statuses]
         });
