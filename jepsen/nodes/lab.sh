@@ -31,7 +31,7 @@ await() { # await COMMAND...
 lacks() {
   local program
   [ "$(id -u)" = 0 ] || { echo root; return; }
-  for program in unshare nsenter ip nft iptables conntrack containerd runc busybox python3; do
+  for program in unshare nsenter ip nft iptables containerd runc busybox python3; do
     command -v "$program" >/dev/null || { echo "$program"; return; }
   done
   [ -x /usr/lib/cni/bridge ] || [ -x /opt/cni/bin/bridge ] || { echo "CNI plugins"; return; }
