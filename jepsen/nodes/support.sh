@@ -6,7 +6,8 @@ unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 
 readonly registry=http://192.0.2.1:5000
 # How full the host's disk is must not decide a test.
-readonly kubelet_flags=("--eviction-hard=memory.available<10Mi,nodefs.available<10Mi" --image-gc-high-threshold=100)
+readonly kubelet_flags=("--eviction-hard=memory.available<10Mi,nodefs.available<10Mi" --image-gc-high-threshold=100
+  --pod-manifest-path=/etc/kubernetes/manifests)
 
 usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
 lab() { "$nodes/lab.sh" "$@"; }
@@ -39,6 +40,22 @@ temporary_lab() { # temporary_lab WHAT: sets LAB to one that ends with the scrip
   trap 'exit 1' INT TERM
   lacking="$(lab lacks)"
   [ -z "$lacking" ] || { echo "NOT RUN: $1 (this host lacks $lacking)"; exit 0; }
+}
+
+start_containerd() { # start_containerd MACHINE
+  mkdir -p "$LAB/$1/registries/_default"
+  printf 'server = "%s"\n[host."%s"]\n' "$registry" "$registry" >"$LAB/$1/registries/_default/hosts.toml"
+  cat >"$LAB/$1/containerd.toml" <<END
+version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "lab.example/pause:latest"
+restrict_oom_score_adj = true
+cni.bin_dir = "$([ -d /usr/lib/cni ] && echo /usr/lib/cni || echo /opt/cni/bin)"
+registry.config_path = "$LAB/$1/registries"
+END
+  lab start "$1" containerd containerd --config "$LAB/$1/containerd.toml"
+  await_line "$1" containerd 'successfully booted'
 }
 
 start_cluster() { # start_cluster KSTORE MACHINES

@@ -73,22 +73,6 @@ endpoints: [{addresses: [192.0.2.11]}]
 END
 }
 
-start_containerd() { # start_containerd MACHINE
-  mkdir -p "$LAB/$1/registries/_default"
-  printf 'server = "%s"\n[host."%s"]\n' "$registry" "$registry" >"$LAB/$1/registries/_default/hosts.toml"
-  cat >"$LAB/$1/containerd.toml" <<END
-version = 2
-disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
-[plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "lab.example/pause:latest"
-restrict_oom_score_adj = true
-cni.bin_dir = "$([ -d /usr/lib/cni ] && echo /usr/lib/cni || echo /opt/cni/bin)"
-registry.config_path = "$LAB/$1/registries"
-END
-  lab start "$1" containerd containerd --config "$LAB/$1/containerd.toml"
-  await_line "$1" containerd 'successfully booted'
-}
-
 # Upstream's kubelet sets these for the whole host. It is shown plain files instead.
 hide_host_settings() { # hide_host_settings MACHINE
   lab exec "$1" sh -ec 'for name; do copy="$(mktemp -p /run)"; cat "/proc/sys/$name" >"$copy"; mount --bind "$copy" "/proc/sys/$name"; done' \
@@ -98,7 +82,7 @@ hide_host_settings() { # hide_host_settings MACHINE
 start_agents() { # start_agents MACHINE
   local flags=(--kubeconfig "$pki/$1.conf" --container-runtime-endpoint unix:///run/containerd/containerd.sock "${kubelet_flags[@]}"
     --client-ca-file "$pki/ca.crt" --anonymous-auth=false --authentication-token-webhook=true --authorization-mode Webhook
-    --cluster-dns 10.96.0.10 --cluster-domain cluster.local --pod-manifest-path /etc/kubernetes/manifests)
+    --cluster-dns 10.96.0.10 --cluster-domain cluster.local)
   kubeconfig "$1" "/O=system:nodes/CN=system:node:$1" >"$pki/$1.conf"
   if [ "${AGENTS:-}" = upstream ]; then
     hide_host_settings "$1"
