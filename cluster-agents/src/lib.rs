@@ -14,6 +14,7 @@ pub use kstore_agent_machinery::{Clock, Surroundings, flags, is_in_engine};
 pub use kstore_cloud::{self as cloud, CloudOptions};
 pub use kstore_controllers::{self as controllers, ControllerOptions};
 pub use kstore_hollow::{self as hollow, HollowOptions};
+pub use kstore_resource_metrics as resource_metrics;
 pub use kstore_scheduler::{self as scheduler, SchedulerOptions};
 
 /// Whether other processes may run the same agents.
@@ -83,7 +84,7 @@ pub fn run(
         let mut parts = parts(&surroundings, agents).map_err(Error::Options)?;
         parts.push(Box::pin(async move {
             if serves_metrics {
-                let served = hollow::metrics::serve(surroundings, Box::pin(until));
+                let served = resource_metrics::serve(surroundings, Box::pin(until));
                 return served.await.map_err(Error::MetricsApi);
             }
             until.await;

@@ -8,7 +8,6 @@ mod addresses;
 mod admit;
 mod containers;
 mod kubelet;
-pub mod metrics;
 mod node;
 mod options;
 mod status;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use kstore_cluster_agents::hollow::metrics;
+use kstore_cluster_agents::resource_metrics;
 use kstore_cluster_agents::{Clock, Surroundings};
 use kstore_kubernetes_client::Client;
 use serde_json::{Value, json};
@@ -111,7 +111,8 @@ impl Cluster {
     /// When it does not.
     pub async fn serve_metrics(&self) -> Result<()> {
         let surroundings = Surroundings::of(self.client.clone());
-        let server = tokio::spawn(metrics::serve(surroundings, Box::pin(std::future::pending())));
+        let server =
+            tokio::spawn(resource_metrics::serve(surroundings, Box::pin(std::future::pending())));
         let deadline = Instant::now() + SETUP_MOST;
         while !self.has_metrics().await {
             if server.is_finished() {

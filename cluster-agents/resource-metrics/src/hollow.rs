@@ -3,44 +3,30 @@
 use kstore_agent_machinery::objects::pods;
 use kstore_agent_machinery::world::kinds::Watched;
 use kstore_kubernetes_types::core::{Container, Pod};
-use kstore_objects::schema::quantity::{Format, Quantity};
-use serde_json::{Value, json};
+use kstore_objects::schema::quantity::Quantity;
+
+use crate::items::long_running;
+use crate::usage::Usage;
 
 /// Such as `cpu=200m,memory=64Mi`, for the whole pod.
 const ANNOTATION: &str = "hollow.kstore.io/usage";
 
-#[derive(Clone, Copy, Default)]
-pub(super) struct Usage {
-    millicores: i64,
-    bytes: i64,
-}
-
-impl Usage {
-    pub(super) fn add(&mut self, other: Self) {
-        self.millicores = self.millicores.saturating_add(other.millicores);
-        self.bytes = self.bytes.saturating_add(other.bytes);
-    }
-
-    pub(super) fn to_json(self) -> Value {
-        json!({
-            "cpu": Quantity::milli(self.millicores, Format::DecimalSi).to_string(),
-            "memory": Quantity::new(self.bytes, Format::BinarySi).to_string(),
-        })
-    }
-}
-
 /// The usage of each container and sidecar by name; nothing unless the pod runs on a hollow node.
-pub(super) fn of_containers(pod: &Pod) -> Vec<(&str, Usage)> {
-    let Some(spec) = pod.spec.as_ref().filter(|_| runs_hollow(pod)) else { return Vec::new() };
-    let sidecars = spec.init_containers.iter().flatten().filter(|it| pods::is_sidecar(it));
-    let containers: Vec<&Container> = spec.containers.iter().chain(sidecars).collect();
+pub(crate) fn of_containers(pod: &Pod) -> Vec<(&str, Usage)> {
+    if !runs_hollow(pod) {
+        return Vec::new();
+    }
+    let containers = long_running(pod);
     let cpu = shares(pod, &containers, "cpu", Quantity::milli_value);
     let memory = shares(pod, &containers, "memory", Quantity::value);
-    let usages = cpu.into_iter().zip(memory).map(|(millicores, bytes)| Usage { millicores, bytes });
+    let usages = cpu.into_iter().zip(memory).map(|(millicores, bytes)| Usage {
+        nanocores: millicores.saturating_mul(1_000_000),
+        bytes,
+    });
     containers.iter().map(|it| it.name.as_str()).zip(usages).collect()
 }
 
-fn runs_hollow(pod: &Pod) -> bool {
+pub(crate) fn runs_hollow(pod: &Pod) -> bool {
     let mut containers = pod.status.iter().flat_map(|it| it.container_statuses.iter().flatten());
     pods::phase(pod) == "Running" && containers.any(|it| it.image_id.starts_with("hollow://"))
 }
@@ -65,6 +51,8 @@ fn shares(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[test]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use http::Request;
 use hyper::body::Incoming;
@@ -33,7 +34,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::{GROUP, VERSION, answer};
+use crate::{GROUP, MetricsApi, VERSION};
 
 const NAME: &str = "hollow-metrics";
 const SERVICE: &str = "/api/v1/namespaces/kube-system/services/hollow-metrics";
@@ -78,7 +79,7 @@ async fn run(surroundings: &Surroundings, until: BoxFuture<'static, ()>) -> Fall
     tokio::select! {
         biased;
         () = until => {}
-        () = accept(&listener, Arc::new(gate), surroundings) => {}
+        () = accept(&listener, Arc::new(gate), MetricsApi::new(surroundings.clone())) => {}
     }
     Ok(withdraw(client, port).await.map_err(|why| why.message)?)
 }
@@ -136,7 +137,7 @@ async fn withdraw(client: &Client, port: u16) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn accept(listener: &TcpListener, gate: Arc<Gate>, surroundings: &Surroundings) {
+async fn accept(listener: &TcpListener, gate: Arc<Gate>, api: MetricsApi) {
     let mut connections = JoinSet::new();
     loop {
         let Ok((socket, _)) = listener.accept().await else {
@@ -145,16 +146,15 @@ async fn accept(listener: &TcpListener, gate: Arc<Gate>, surroundings: &Surround
         };
         while connections.try_join_next().is_some() {}
         if connections.len() < CONNECTIONS_MOST {
-            connections.spawn(converse(socket, Arc::clone(&gate), surroundings.clone()));
+            connections.spawn(converse(socket, Arc::clone(&gate), api.clone()));
         }
     }
 }
 
-async fn converse(socket: TcpStream, gate: Arc<Gate>, surroundings: Surroundings) {
+async fn converse(socket: TcpStream, gate: Arc<Gate>, api: MetricsApi) {
     let Some(stream) = gate.admit(socket).await else { return };
     let service = service_fn(move |request: Request<Incoming>| {
-        let surroundings = surroundings.clone();
-        async move { Ok::<_, Infallible>(answer(&surroundings, &request.map(drop)).await) }
+        api.answer(request.map(drop)).map(Ok::<_, Infallible>)
     });
     // The proxy reports a broken connection to its own client.
     drop(http1::Builder::new().serve_connection(TokioIo::new(stream), service).await);
