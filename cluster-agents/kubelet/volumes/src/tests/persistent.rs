@@ -45,7 +45,10 @@ async fn volumes_that_are_not_for_this_node_or_use_are_refused() {
     for (spec, error) in [
         (folder("../pods", "n"), "cannot be the name of a directory"),
         (folder("disk", "other"), "the folder is on another node"),
-        (json!({"nodeAffinity": {"required": {}}}), "no matching NodeSelectorTerms"),
+        (
+            json!({"nodeAffinity": {"required": {"nodeSelectorTerms": []}}}),
+            "no matching NodeSelectorTerms",
+        ),
         (json!({"volumeMode": "Block"}), "but is specified in volumeMounts"),
         (json!({"local": {"path": "/"}, "mountOptions": ["x"]}), "does not apply to a directory"),
         (json!({"iscsi": {}}), "no volume plugin matched"),
