@@ -5,6 +5,7 @@ mod attach_detach;
 mod binder;
 mod ephemeral;
 mod expander;
+mod folders;
 mod migration;
 mod protection;
 mod selinux;
@@ -49,6 +50,8 @@ pub(crate) const CONTROLLERS: &[Entry] = &[
         Ok(vec![protection::of_classes()])
     })
     .account("volumeattributesclass-protection-controller"),
+    // Upstream has none like it. It is idle unless a storage class names it.
+    Entry::new("folder-provisioner", |_| Ok(vec![folders::provisioner(), folders::reclaimer()])),
     Entry::new("selinux-warning-controller", |_| Ok(vec![selinux::controller()]))
         .account("selinux-warning-controller")
         .off_by_default(),
