@@ -112,6 +112,13 @@ impl Connection {
         Self::over(Arc::new(Wire::new(channel).taking_at_most(MAX_RESPONSE_BYTES)))
     }
 
+    /// A plain connection to a container's `host:port`, for probes. It takes small responses only.
+    pub fn tcp(address: &str) -> Result<Self, String> {
+        let endpoint = Endpoint::from_shared(format!("http://{address}"));
+        let channel = endpoint.map_err(|error| error.to_string())?.connect_lazy();
+        Ok(Self::over(Arc::new(Wire::new(channel).taking_at_most(4 << 10))))
+    }
+
     /// A connection to whatever answers.
     #[must_use]
     pub fn over(transport: Arc<dyn Transport>) -> Self {

@@ -1,0 +1,136 @@
+//! Container logs on disk: their places, rotation and removal. The runtime writes them.
+//!
+//! ```text
+//!   POD_LOGS/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log[.TIME]  ◄──  CONTAINER_LOGS/POD_NAMESPACE_CONTAINER-ID.log
+//! ```
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use kstore_agent_machinery::world::kinds::Watched as _;
+use tracing::warn;
+
+use crate::KubeletOptions;
+use crate::context::Context;
+use crate::files::{blocking, entries, unless_missing};
+use crate::runtime::Instance;
+use crate::spec::Spec;
+
+const ROTATION_PERIOD: Duration = Duration::from_secs(10);
+const FILE_NAME_MOST: usize = 255;
+
+/// A file name of which the first part is cut so that it fits.
+fn fitting(head: &str, tail: &str) -> String {
+    let room = FILE_NAME_MOST.saturating_sub(tail.len());
+    format!("{}{tail}", &head[..head.floor_char_boundary(room)])
+}
+
+pub(crate) fn pod_folder(options: &KubeletOptions, spec: &Spec) -> PathBuf {
+    let head = format!("{}_{}", spec.pod.namespace(), spec.pod.name());
+    options.pod_logs_dir.join(fitting(&head, &format!("_{}", spec.uid())))
+}
+
+/// Relative to the pod's folder.
+pub(crate) fn file(container: &str, attempt: u32) -> String {
+    format!("{container}/{attempt}.log")
+}
+
+/// Makes the link by which log collectors find a container.
+pub(crate) async fn link(
+    options: &KubeletOptions,
+    spec: &Spec,
+    container: &str,
+    attempt: u32,
+    id: &str,
+) {
+    let head = format!("{}_{}_{container}", spec.pod.name(), spec.pod.namespace());
+    let link = options.container_logs_dir.join(fitting(&head, &format!("-{id}.log")));
+    let log = pod_folder(options, spec).join(file(container, attempt));
+    let linked =
+        blocking(
+            move || if link.is_symlink() { Ok(()) } else { std::os::unix::fs::symlink(log, link) },
+        );
+    if let Err(error) = linked.await {
+        warn!(pod = %spec, container, error, "cannot link to a container's log");
+    }
+}
+
+/// The rotated files of a log, oldest first.
+fn rotated(log: &Path) -> io::Result<Vec<PathBuf>> {
+    let (Some(folder), Some(name)) = (log.parent(), log.file_name()) else { return Ok(Vec::new()) };
+    let prefix = format!("{}.", name.display());
+    entries(folder, &|name| name.starts_with(&prefix))
+}
+
+/// Removes the links to one log, or to all in a folder. Blocking.
+fn unlink(options: &KubeletOptions, logs: &Path) -> io::Result<()> {
+    for link in entries(&options.container_logs_dir, &|_| true)? {
+        if fs::read_link(&link).is_ok_and(|log| log.starts_with(logs)) {
+            unless_missing(fs::remove_file(link))?;
+        }
+    }
+    Ok(())
+}
+
+/// Blocking.
+pub(crate) fn remove_of_container(options: &KubeletOptions, log: &Path) -> io::Result<()> {
+    if !log.starts_with(&options.pod_logs_dir) {
+        return Ok(());
+    }
+    unlink(options, log)?;
+    rotated(log)?.into_iter().try_for_each(fs::remove_file)?;
+    unless_missing(fs::remove_file(log)).map(drop)
+}
+
+/// Blocking.
+pub(crate) fn remove_of_pod(options: &KubeletOptions, uid: &str) -> io::Result<()> {
+    let suffix = format!("_{uid}");
+    for folder in entries(&options.pod_logs_dir, &|name| name.ends_with(&suffix))? {
+        unlink(options, &folder)?;
+        fs::remove_dir_all(folder)?;
+    }
+    Ok(())
+}
+
+pub(crate) async fn rotate_for_ever(context: Arc<Context>) {
+    loop {
+        tokio::time::sleep(ROTATION_PERIOD).await;
+        let handles = context.pods.all();
+        let mut due: Vec<_> =
+            handles.iter().flat_map(|pod| pod.report.borrow().alive.clone()).collect();
+        let most = context.options.container_log_max_size;
+        // A log is missing when the kubelet died between renaming and reopening it.
+        let due = blocking(move || {
+            due.retain(|run| !fs::metadata(&run.log_path).is_ok_and(|log| log.len() < most));
+            Ok(due)
+        });
+        for instance in due.await.unwrap_or_default() {
+            if let Err(error) = rotate(&context, &instance).await {
+                warn!(log = %instance.log_path.display(), error, "cannot rotate a log");
+            }
+        }
+    }
+}
+
+async fn rotate(context: &Context, instance: &Instance) -> Result<(), String> {
+    let log = instance.log_path.clone();
+    let aside = format!("{}.{}", log.display(), context.clock.now().strftime("%Y%m%d-%H%M%S"));
+    // Two of the files are the one that is rotated now and its successor.
+    let kept = context.options.container_log_max_files.saturating_sub(2);
+    let (log, aside) = blocking(move || {
+        if log.exists() {
+            rotated(&log)?.into_iter().rev().skip(kept).try_for_each(fs::remove_file)?;
+            fs::rename(&log, &aside)?;
+        }
+        Ok((log, aside))
+    })
+    .await?;
+    let Err(error) = context.runtime.reopen_container_log(&instance.id).await else {
+        return Ok(());
+    };
+    blocking(move || if log.exists() { Ok(None) } else { unless_missing(fs::rename(aside, log)) })
+        .await?;
+    Err(error.to_string())
+}
