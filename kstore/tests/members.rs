@@ -72,6 +72,25 @@ fn a_dead_member_is_replaced_by_three_commands() {
 }
 
 #[test]
+fn an_emptied_member_does_not_wait_for_first_members_that_were_replaced() {
+    let scratch = Scratch::new("emptied-last");
+    let mut setups = Setup::three(&scratch);
+    setups.iter_mut().for_each(|setup| setup.flags = vec![AT_ONCE.to_owned()]);
+    let mut members = Setup::start_all(&setups);
+    let dead = id_of(&members[0], "m3");
+    drop(members.pop());
+    fs::remove_dir_all(&setups[2].data_dir).unwrap();
+    members[0].says(&["member", "remove", &dead]);
+    let _replacement = announce(&members[0], &setups, setups[2].clone()).start();
+
+    // Only the replacement is there to answer, and it is greeted by its predecessor's id.
+    drop(members);
+    fs::remove_dir_all(&setups[0].data_dir).unwrap();
+    let ended = setups[0].ends();
+    assert!(ended.lines.last().unwrap().contains("has already been bootstrapped"), "{ended:?}");
+}
+
+#[test]
 fn a_member_that_was_removed_ends_with_one_line_and_does_not_come_back() {
     let scratch = Scratch::new("removed");
     let mut setups = Setup::three(&scratch);

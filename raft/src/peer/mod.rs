@@ -374,7 +374,13 @@ pub(crate) fn refusal(me: &Identity, versions: Versions, request: &CallRequest) 
         return Some(format!("{WRONG_CLUSTER}: got {:x}, have {cluster}", request.cluster));
     }
     if request.to != member.0 {
-        return Some(format!("{WRONG_MEMBER}: called {:x}, this is {member}", request.to));
+        let wrong = format!("{WRONG_MEMBER}: called {:x}, this is {member}", request.to);
+        // A member that joined later has the address of a first member: the cluster began long ago, and the caller
+        // would wait for that first member for ever.
+        if request.kind == Kind::Greet as u32 && me.joined.is_some() {
+            return Some(format!("{wrong}; {}", greeting::already(MemberId(request.from))));
+        }
+        return Some(wrong);
     }
     if request.from == member.0 {
         return Some("a member does not call itself".to_owned());
