@@ -71,7 +71,7 @@ secure="$(port)"; client="$(port "$secure")"; peer="$(port "$secure" "$client")"
 url="https://127.0.0.1:$secure"
 
 up_kstore() { # up_kstore COMMAND: kstore's one process
-  launch "$kstore" "$1" --data-dir "$dir/kstore" --secure-port "$secure" --kubeconfig "$dir/kubeconfig" \
+  launch "$kstore" "$1" --node hollow --data-dir "$dir/kstore" --secure-port "$secure" --kubeconfig "$dir/kubeconfig" \
     --listen-client-urls "http://127.0.0.1:$client" --advertise-client-urls "http://127.0.0.1:$client" \
     --listen-peer-urls "http://127.0.0.1:$peer" --initial-advertise-peer-urls "http://127.0.0.1:$peer" \
     --initial-cluster "default=http://127.0.0.1:$peer"

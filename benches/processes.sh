@@ -16,7 +16,7 @@ await_server() { curl -fsk -o /dev/null --retry 90 --retry-delay 1 --retry-all-e
 
 start_server() { # start_server up|server: kstore on an empty directory
   rm -rf "$dir/data" "$dir/kubeconfig"
-  launch "$kstore" "$1" --data-dir "$dir/data" --secure-port "$secure" --kubeconfig "$dir/kubeconfig" --memory 512MiB "${member[@]}"
+  launch "$kstore" "$1" --node hollow --data-dir "$dir/data" --secure-port "$secure" --kubeconfig "$dir/kubeconfig" --memory 512MiB "${member[@]}"
   await_server
 }
 

@@ -10,6 +10,7 @@
 //!   kstore            up                    server::up     with an API server and agents
 //!   kstore            apiserver             kubernetes::run_api_server, on any etcd
 //!   kstore            scheduler, ...        kubernetes::run_alone: an agent
+//!   kstore            node, check node      node::run_alone, node::check
 //!   kstore            envtest               envtest::run   links for tests of operators
 //!   kstore            man                   man::run       pages of the manual
 //!   kstore            help                  the same as --help behind the command
@@ -30,6 +31,7 @@ mod client;
 mod envtest;
 mod kubernetes;
 mod man;
+mod node;
 mod overview;
 mod panics;
 mod server;
@@ -57,6 +59,8 @@ fn kstore(words: Vec<OsString>) -> ExitCode {
         "server" => server::run(&flags()),
         "up" => server::up(&flags()),
         "envtest" => envtest::run(&flags()),
+        "node" => node::run_alone(&flags()),
+        "check" if words.get(2).is_some_and(|word| word == "node") => node::check(&words[2..]),
         "man" => man::run(&flags()),
         "apiserver" => kubernetes::run_api_server(Program::Kstore, &flags()),
         _ => match Agent::named(command) {

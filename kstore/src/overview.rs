@@ -6,12 +6,15 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "run",
         &[
-            ("up", "a Kubernetes control plane on this machine, all in one process"),
+            ("up", "Kubernetes on this machine, all in one process"),
             ("server", "a member of a cluster, with etcd's flags"),
             ("apiserver", "the Kubernetes API server alone, on any etcd"),
             ("scheduler", "the scheduler alone"),
             ("controller-manager", "the controllers alone"),
             ("cloud-controller-manager", "load balancers, zones and routes on one machine"),
+            ("node", "a node that runs containers; kstore check node lists what it needs"),
+            ("kubelet, proxy, dns", "a part of a node alone"),
+            ("pod-network", "routes between pods, and network policies, alone"),
             ("hollow", "a node that starts no containers, for tests"),
             ("envtest", "lay out etcd and kube-apiserver for the tests of an operator"),
         ],

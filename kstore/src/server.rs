@@ -33,6 +33,7 @@ mod size;
 mod timed_disk;
 mod tls;
 mod tokens;
+mod up;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -58,7 +59,8 @@ pub(crate) fn run(words: &[OsString]) -> ExitCode {
 
 /// Runs everything on one machine until it is told to stop.
 pub(crate) fn up(words: &[OsString]) -> ExitCode {
-    begin("kstore up", words, Config::of_up)
+    let (node, words) = crate::node::Flags::extract(words).unwrap_or_else(|error| error.exit());
+    begin("kstore up", &words, |given| Config::of_up(given, node))
 }
 
 /// The flags, and those that `snapshot restore` has left in the data directory for the first start.
@@ -80,7 +82,7 @@ fn with_founders(given: &flags::Given) -> flags::Given {
 fn begin(
     command: &str,
     words: &[OsString],
-    config_of: fn(&flags::Given) -> Result<Asked, String>,
+    config_of: impl FnOnce(&flags::Given) -> Result<Asked, String>,
 ) -> ExitCode {
     let fail = |why: String| {
         crate::complain(&format!("{command}: {why}"));

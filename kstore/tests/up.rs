@@ -29,7 +29,7 @@ impl Up {
         let home = scratch.0.join("my home");
         fs::create_dir_all(&home).unwrap();
         let process = Command::new(KSTORE)
-            .args(["up", "--data-dir=data", "--secure-port=0", "--log-level=info"])
+            .args(["up", "--node=hollow", "--data-dir=data", "--secure-port=0", "--log-level=info"])
             .args(flags)
             .current_dir(home)
             .stdout(Stdio::piped())

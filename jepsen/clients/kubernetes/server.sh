@@ -43,7 +43,7 @@ start() { # start DIR KSTORE [FLAG...]
     rm -rf "$dir/data" "$dir/kubeconfig"; : >"$dir/log"
     echo "https://127.0.0.1:$secure" >"$dir/url"
     {
-      printf '%s\n' "$kstore" up --data-dir "$dir/data" --secure-port "$secure" --kubeconfig "$dir/kubeconfig"
+      printf '%s\n' "$kstore" up --node hollow --data-dir "$dir/data" --secure-port "$secure" --kubeconfig "$dir/kubeconfig"
       help="$("$kstore" up --help 2>&1 || true)"
       case "$help" in *--listen-client-urls*) printf '%s\n' --listen-client-urls "http://127.0.0.1:$client" ;; esac
       case "$help" in *--listen-peer-urls*) printf '%s\n' --listen-peer-urls "http://127.0.0.1:$peer" ;; esac

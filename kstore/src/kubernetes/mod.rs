@@ -19,7 +19,9 @@ mod local;
 mod serve;
 mod shared;
 
-pub(crate) use agents::{Agent, Embedded, config_of, run_alone};
+pub(crate) use agents::{
+    Agent, Embedded, NodeAgent, config_of, run_alone, set_flag, until_stopped,
+};
 pub(crate) use alone::{Program, run_api_server};
 pub(crate) use files::Maker;
 pub(crate) use local::LocalStorage;
@@ -28,5 +30,8 @@ pub(crate) use serve::{ApiConfig, ApiHost, ApiServer, OwnKeys};
 /// The help of each command.
 pub(crate) fn helps() -> Vec<(&'static str, String)> {
     let agents = Agent::ALL.into_iter().map(|agent| (agent.name(), agent.help()));
-    [("apiserver", alone::HELP.to_owned())].into_iter().chain(agents).collect()
+    [("apiserver", alone::HELP.to_owned()), ("node", crate::node::help())]
+        .into_iter()
+        .chain(agents)
+        .collect()
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use kstore_apiserver::auth::authentication::Anonymous;
 use kstore_apiserver::server::Rules;
-use kstore_cluster_agents::{Agents, ControllerOptions, SchedulerOptions, hollow};
+use kstore_cluster_agents::Agents;
 use kstore_etcd_api::urls::{self, MemberUrl};
 use kstore_etcd_api::{Collector, Connections, Settings, Web};
 use kstore_mvcc::{KeyRange, RangeEnd};
@@ -26,6 +26,7 @@ use super::logs::{self, Logs};
 use super::size;
 use super::tls::Tls;
 use super::tokens::TokenFlags;
+use super::up::UpNode;
 
 /// With less than this for caches the store would read the disk for nearly everything.
 const MEMORY_MIN: u64 = 16 << 20;
@@ -78,6 +79,8 @@ pub(crate) struct Config {
     pub(crate) api: Option<ApiConfig>,
     /// The agents that run here, too.
     pub(crate) agents: Option<Agents>,
+    /// The node, if this is `kstore up`.
+    pub(crate) up: Option<UpNode>,
 }
 
 impl Config {
@@ -120,6 +123,7 @@ impl Config {
             history: history(given)?,
             api: api_of(given, &data_dir)?,
             agents: None,
+            up: None,
             logs: logs_of(given)?,
             notes,
             name,
@@ -141,7 +145,7 @@ impl Config {
 
     /// Everything on one machine: the API server too, and no door for other members. Whoever can
     /// talk to the etcd port reads all Secrets, so it opens only for who asks for it.
-    pub(crate) fn of_up(given: &Given) -> Result<Asked, String> {
+    pub(crate) fn of_up(given: &Given, node: crate::node::Flags) -> Result<Asked, String> {
         if given.help {
             return Ok(Asked::Print(help::UP.to_owned()));
         }
@@ -163,12 +167,12 @@ impl Config {
                     config.listen_http.clear();
                     config.advertise_client.clear();
                 }
-                config.agents = Some(Agents {
-                    scheduler: Some(SchedulerOptions::default()),
-                    controllers: Some(ControllerOptions::default()),
-                    hollow: hollow::Fleet::default().nodes(),
-                    ..Agents::default()
-                });
+                let node = UpNode::choose(&given, node)?;
+                if let Some(api) = &mut config.api {
+                    node.open(api, &given)?;
+                    config.agents = Some(node.agents(api)?);
+                }
+                config.up = Some(node);
                 Asked::Serve(config)
             }
             printed @ Asked::Print(_) => printed,

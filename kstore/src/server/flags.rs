@@ -118,6 +118,7 @@ const FLAGS: &[(&str, Use)] = &[
     ("memory-mlock", Use::NotedSwitch),
     ("metrics", Use::NotedValue),
     ("name", Use::Value),
+    ("node", Use::Value),
     ("peer-auto-tls", Use::Switch),
     ("peer-cert-allowed-cn", Use::Value),
     ("peer-cert-allowed-hostname", Use::Value),

@@ -6,6 +6,7 @@ use std::path::Path;
 use tokio::io::AsyncWriteExt as _;
 
 use super::config::Config;
+use super::up::UpNode;
 
 /// Says it on standard output.
 pub(super) async fn greet(config: &Config, address: SocketAddr) {
@@ -25,9 +26,11 @@ fn text(config: &Config, address: SocketAddr) -> String {
             format!("The store is open to etcd's clients on {}.", urls.join(","))
         }
     };
+    let node = node(config);
     format!(
-        "kstore is up: Kubernetes' API on https://{address}, with scheduler, controllers and one hollow\n\
-         node, on which pods get as far as Running, but no container is started. To use it, type\n\
+        "kstore is up: Kubernetes' API on https://{address}, with scheduler and controllers.\n\
+         {node}\n\
+         To use it, type\n\
          \n\
          \x20 export KUBECONFIG={kubeconfig}\n\
          \x20 kubectl get nodes\n\
@@ -35,6 +38,24 @@ fn text(config: &Config, address: SocketAddr) -> String {
          \n\
          {store}\n"
     )
+}
+
+fn node(config: &Config) -> String {
+    const HOLLOW: &str =
+        "Its node is hollow: pods get as far as Running, but no container is started.";
+    match &config.up {
+        Some(UpNode::Real(flags)) => format!(
+            "Its node {} runs containers. They outlive kstore; to remove them and their volumes:\n\
+             kstore reset --data-dir {}",
+            flags.name(),
+            in_shell(&config.data_dir)
+        ),
+        Some(UpNode::Hollow { lacks }) if lacks.is_empty() => HOLLOW.to_owned(),
+        Some(UpNode::Hollow { lacks }) => {
+            format!("{HOLLOW}\nReal pods need {} (see kstore check node).", lacks.join(", "))
+        }
+        Some(UpNode::Absent) | None => "It has no node.".to_owned(),
+    }
 }
 
 /// A path that a shell takes as it is, in whatever directory it runs.

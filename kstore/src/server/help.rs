@@ -109,15 +109,17 @@ examples:
 pub(super) const UP: &str = "\
 usage: kstore up [flags]
 
-A Kubernetes control plane on this machine, in one process: the store, the API server, scheduler,
-controllers, and one hollow node, on which pods get as far as Running but no container is started.
+Kubernetes on this machine, in one process: the store, the API server, scheduler, controllers, and a
+node. As root with containerd installed the node runs containers, and takes the flags of kstore node.
+Otherwise it is hollow: pods get as far as Running, but no container is started.
 When it is ready it says what to type next. Ctrl-C ends it; the next start finds everything again.
 
   --data-dir DIR                     where everything lies (kstore.data)
+  --node KIND                        real, hollow, none, or auto: real if the machine can (auto)
   --in-memory                        for tests: keeps the data in memory, and loses them when it ends;
                                      DIR gets only certificates and kubeconfigs
   --secure-port PORT                 where kubectl is served; 0 takes a free port (6443)
-  --bind-address IP                  on this address (127.0.0.1)
+  --bind-address IP                  on this address (127.0.0.1; all with a real node, for its pods)
   --apiserver-names NAME,...         more names that the server's certificate is good for
   --kubeconfig FILE                  where the administrator's kubeconfig is written
                                      (DIR/admin.kubeconfig)

@@ -21,15 +21,14 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::kubernetes::{ApiHost, ApiServer, Embedded, LocalStorage};
+use crate::kubernetes::{ApiHost, ApiServer, Embedded, LocalStorage, Maker};
 
 use super::compactor;
 use super::config::Config;
-use super::greeting;
 use super::in_memory::{self, Medium};
 use super::notify;
 use super::timed_disk::TimedDisk;
-use super::tls;
+use super::{tls, up};
 
 /// Threads for reads that are long or cold.
 const JOB_THREADS: usize = 4;
@@ -181,7 +180,19 @@ impl Kubernetes {
         if let Err(why) = self.start(&config, member, machine).await {
             return why;
         }
-        announce(member.clone(), config).await;
+        let node = async {
+            let (Some(server), Some(api)) = (&self.api_server, &config.api) else { return Ok(()) };
+            let now = i64::try_from(machine.clock.wall().as_secs()).unwrap_or(i64::MAX);
+            up::run(
+                &config,
+                server.address,
+                Maker { disk: &machine.disk, dir: api.dir.clone(), now },
+            )
+            .await
+        };
+        if let (Err(why), ()) = tokio::join!(node, announce(member, &config)) {
+            return why;
+        }
         std::future::pending().await
     }
 
@@ -203,9 +214,6 @@ impl Kubernetes {
         started.ready().await;
         if let Some(agents) = config.agents.clone() {
             self.agents = Some(Embedded::start(Arc::clone(&started.server), &api.dir, agents)?);
-            if api.kubeconfig.is_some() {
-                greeting::greet(config, started.address).await;
-            }
         }
         Ok(())
     }
@@ -332,7 +340,7 @@ fn host_parts(machine: &Machine) -> HostParts {
 
 /// Tells the cluster what this member is called and where its clients find it, unless it knows;
 /// then says that it serves. Both need a leader, so a member that says it is ready is.
-async fn announce(member: Member, config: Config) {
+async fn announce(member: &Member, config: &Config) {
     let client_urls: Vec<String> =
         config.advertise_client.iter().map(ToString::to_string).collect();
     loop {

@@ -127,13 +127,19 @@ pub(super) fn parse(
 pub(super) fn options<O: Default>(flags: &[Flag<O>], given: &ArgMatches) -> Result<O, String> {
     let mut options = O::default();
     for flag in flags {
-        let Some(value) = given.get_one::<String>(flag.name) else { continue };
-        let text =
-            if flag.value == FILE { read_named(&OsDisk, Path::new(value))? } else { value.clone() };
-        (flag.set)(&mut options, &text)
-            .map_err(|why| format!("invalid value {value:?} for --{}: {why}", flag.name))?;
+        if let Ok(Some(value)) = given.try_get_one::<String>(flag.name) {
+            set_flag(flag, &mut options, value)?;
+        }
     }
     Ok(options)
+}
+
+/// Sets one option, to the text of a file if the flag names one.
+pub(crate) fn set_flag<O>(flag: &Flag<O>, options: &mut O, value: &str) -> Result<(), String> {
+    let text =
+        if flag.value == FILE { read_named(&OsDisk, Path::new(value))? } else { value.to_owned() };
+    (flag.set)(options, &text)
+        .map_err(|why| format!("invalid value {value:?} for --{}: {why}", flag.name))
 }
 
 /// The flags as the help shows them.

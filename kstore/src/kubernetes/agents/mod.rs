@@ -3,6 +3,7 @@
 mod embedded;
 mod flags;
 mod monitor;
+mod of_node;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -15,12 +16,15 @@ use kstore_cluster_agents::{
 use kstore_host::Random as _;
 use kstore_host::os::{OsDisk, OsRandom};
 use kstore_kubernetes_client::{Client, Config, Credentials};
+use kstore_network::{pod_network, proxy};
 use kstore_objects::schema::yaml;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::level_filters::LevelFilter;
 
 pub(crate) use embedded::Embedded;
+pub(crate) use flags::set_flag;
+pub(crate) use of_node::NodeAgent;
 
 use super::files::read_named;
 use crate::server::logs::{self, Logs};
@@ -33,11 +37,29 @@ pub(crate) enum Agent {
     ControllerManager,
     CloudControllerManager,
     Hollow,
+    Kubelet,
+    Proxy,
+    PodNetwork,
+    Dns,
+}
+
+/// What such a process runs.
+enum Work {
+    Cluster(Box<Agents>),
+    Node(NodeAgent),
 }
 
 impl Agent {
-    pub(super) const ALL: [Self; 4] =
-        [Self::Scheduler, Self::ControllerManager, Self::CloudControllerManager, Self::Hollow];
+    pub(super) const ALL: [Self; 8] = [
+        Self::Scheduler,
+        Self::ControllerManager,
+        Self::CloudControllerManager,
+        Self::Hollow,
+        Self::Kubelet,
+        Self::Proxy,
+        Self::PodNetwork,
+        Self::Dns,
+    ];
 
     /// Its command, and the name of its kubeconfig.
     pub(super) fn name(self) -> &'static str {
@@ -46,6 +68,10 @@ impl Agent {
             Self::ControllerManager => "controller-manager",
             Self::CloudControllerManager => "cloud-controller-manager",
             Self::Hollow => "hollow",
+            Self::Kubelet => "kubelet",
+            Self::Proxy => "proxy",
+            Self::PodNetwork => "pod-network",
+            Self::Dns => "dns",
         }
     }
 
@@ -67,6 +93,12 @@ impl Agent {
             Self::Hollow => {
                 "Nodes for tests: pods get as far as Running there, but no container is started."
             }
+            Self::Kubelet => {
+                "Runs this node's pods on a container runtime, and removes all others from it."
+            }
+            Self::Proxy => "Sends what is addressed to a service to its endpoints, by nftables.",
+            Self::PodNetwork => "Connects the pods of all nodes, and enforces network policies.",
+            Self::Dns => "Answers for the names of services and pods, and forwards other names.",
         }
     }
 
@@ -76,12 +108,26 @@ impl Agent {
             Self::ControllerManager => flags::lines(controllers::FLAGS),
             Self::CloudControllerManager => flags::lines(cloud::FLAGS),
             Self::Hollow => flags::lines(hollow::FLAGS),
+            Self::Kubelet => flags::lines(&kstore_kubelet::FLAGS),
+            Self::Proxy => flags::lines(proxy::FLAGS),
+            Self::PodNetwork => flags::lines(pod_network::FLAGS),
+            Self::Dns => flags::lines(kstore_dns::FLAGS),
         };
-        [flags::lines(PROCESS), own].concat()
+        let mut common = flags::lines(PROCESS);
+        if self.is_of_node() {
+            common
+                .retain(|[name, ..]| ["kubeconfig", "metrics-address", "log-level"].contains(name));
+        }
+        [common, own].concat()
+    }
+
+    fn is_of_node(self) -> bool {
+        matches!(self, Self::Kubelet | Self::Proxy | Self::PodNetwork | Self::Dns)
     }
 
     /// This agent with the options that its flags give.
-    fn configured(self, given: &ArgMatches) -> Result<Agents, String> {
+    fn configured(self, given: &ArgMatches) -> Result<Work, String> {
+        let node = |agent| Ok(Work::Node(agent));
         let mut agents = Agents::default();
         match self {
             Self::Scheduler => agents.scheduler = Some(flags::options(scheduler::FLAGS, given)?),
@@ -92,15 +138,25 @@ impl Agent {
                 agents.cloud = Some(flags::options(cloud::FLAGS, given)?)
             }
             Self::Hollow => agents.hollow = flags::options(hollow::FLAGS, given)?.nodes(),
+            Self::Kubelet => {
+                return node(NodeAgent::Kubelet(
+                    flags::options(&kstore_kubelet::FLAGS, given)?.into(),
+                ));
+            }
+            Self::Proxy => return node(NodeAgent::Proxy(flags::options(proxy::FLAGS, given)?)),
+            Self::PodNetwork => {
+                return node(NodeAgent::PodNetwork(flags::options(pod_network::FLAGS, given)?));
+            }
+            Self::Dns => return node(NodeAgent::Dns(flags::options(kstore_dns::FLAGS, given)?)),
         }
-        Ok(agents)
+        Ok(Work::Cluster(Box::new(agents)))
     }
 
     pub(super) fn help(self) -> String {
         let (name, purpose, flags) = (self.name(), self.purpose(), flags::listed(&self.flags()));
         let user = match self {
-            Self::CloudControllerManager => "admin".to_owned(),
-            _ => format!("pki/{name}"),
+            Self::Scheduler | Self::ControllerManager | Self::Hollow => format!("pki/{name}"),
+            _ => "admin".to_owned(),
         };
         format!(
             "usage: kstore {name} --kubeconfig FILE [flags]\n\
@@ -137,22 +193,16 @@ pub(crate) fn run_alone(agent: Agent, words: &[std::ffi::OsString]) -> ExitCode 
 }
 
 fn run(agent: Agent, given: &ArgMatches) -> Result<(), String> {
-    let (process, agents) = (Process::of(given)?, agent.configured(given)?);
+    let (process, work) = (Process::of(given)?, agent.configured(given)?);
     let level = process.log_level.unwrap_or(LevelFilter::INFO);
     logs::start(&Logs { level, json: None, outputs: Vec::new() })?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    runtime.map_err(|error| format!("start threads: {error}"))?.block_on(serve(process, agents))
+    runtime.map_err(|error| format!("start threads: {error}"))?.block_on(serve(process, work))
 }
 
-async fn serve(process: Process, mut agents: Agents) -> Result<(), String> {
+async fn serve(process: Process, work: Work) -> Result<(), String> {
     let config = config_of(&process.kubeconfig.ok_or("--kubeconfig is needed")?)?;
-    agents.lease = process.lease;
-    if let Some(options) = &mut agents.controllers {
-        options.root_ca = options.root_ca.take().or_else(|| config.authorities.clone());
-    }
-    if process.leader_elect.unwrap_or(true) {
-        agents.leadership = Leadership::Elected { identity: identity() };
-    }
+    let authorities = config.authorities.clone();
     let mut client = Client::new(&config)?;
     if process.use_accounts {
         let anonymous = Config { identity: None, credentials: Credentials::Nothing, ..config };
@@ -164,6 +214,22 @@ async fn serve(process: Process, mut agents: Agents) -> Result<(), String> {
         let listener = listener.map_err(|error| format!("listen on {address}: {error}"))?;
         tokio::spawn(monitor::serve(listener, surroundings.metrics.clone()));
     }
+    let mut agents = match work {
+        Work::Cluster(agents) => *agents,
+        Work::Node(mut agent) => {
+            if let NodeAgent::Kubelet(options) = &mut agent {
+                options.server.client_ca = options.server.client_ca.take().or(authorities);
+            }
+            return until_stopped(agent.run(surroundings)).await;
+        }
+    };
+    agents.lease = process.lease;
+    if let Some(options) = &mut agents.controllers {
+        options.root_ca = options.root_ca.take().or(authorities);
+    }
+    if process.leader_elect.unwrap_or(true) {
+        agents.leadership = Leadership::Elected { identity: identity() };
+    }
     kstore_cluster_agents::run(surroundings, agents, stopped()?)
         .await
         .map_err(|error| error.to_string())
@@ -172,6 +238,17 @@ async fn serve(process: Process, mut agents: Agents) -> Result<(), String> {
 /// Who this process is to others that want to lead.
 fn identity() -> String {
     format!("kstore-{}-{:016x}", std::process::id(), OsRandom.next_u64())
+}
+
+/// Runs `work` until it ends or this process is told to stop.
+pub(crate) async fn until_stopped(
+    work: impl Future<Output = Result<(), String>>,
+) -> Result<(), String> {
+    tokio::select! {
+        biased;
+        () = stopped()? => Ok(()),
+        ended = work => ended,
+    }
 }
 
 /// Ends when this process is told to stop.

@@ -1,0 +1,109 @@
+//! The node's four agents, configured to fit each other.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use kstore_cluster_agents::Surroundings;
+use kstore_kubelet::KubeletOptions;
+use kstore_kubernetes_client::Client;
+use kstore_network::{pod_network, proxy};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::flags::Part;
+use super::{Settings, addons};
+use crate::kubernetes::{NodeAgent, set_flag};
+
+const RETRY: Duration = Duration::from_secs(2);
+
+/// Runs them until one cannot go on.
+pub(super) async fn run(
+    client: Client,
+    settings: &Settings,
+    mut kubelet: KubeletOptions,
+) -> Result<(), String> {
+    if kubelet.cluster_dns.is_empty() {
+        kubelet.cluster_dns.extend(dns_address(&client).await);
+    }
+    let agents = all(settings, kubelet).map(|agent| supervise(&client, agent));
+    try_join_all(agents).await.map(drop)
+}
+
+pub(super) fn kubelet_options(
+    settings: &Settings,
+    runtime: &str,
+) -> Result<KubeletOptions, String> {
+    let mut options = KubeletOptions {
+        node_name: settings.name.clone(),
+        node_ips: vec![settings.address],
+        root_dir: settings.dir.join("kubelet"),
+        container_runtime_endpoint: runtime.to_owned(),
+        ..KubeletOptions::default()
+    };
+    options.node.cgroup_root = settings.flags.cgroup_root().to_owned();
+    options.node.sandbox_image = Some(super::pause::IMAGE.to_owned());
+    options.server.client_ca = Some(settings.authority.clone());
+    for argument in &settings.flags.kubelet_arg {
+        let argument = argument.trim_start_matches('-');
+        let (name, value) = argument.split_once('=').unwrap_or((argument, "true"));
+        if ["container-runtime-endpoint", "cgroup-root", "hostname-override"].contains(&name) {
+            return Err(format!("--kubelet-arg {name}: the node has a flag of its own for that"));
+        }
+        let flag = kstore_kubelet::FLAGS.iter().find(|flag| flag.name == name);
+        set_flag(
+            flag.ok_or_else(|| format!("the kubelet has no flag --{name}"))?,
+            &mut options,
+            value,
+        )?;
+    }
+    Ok(options)
+}
+
+fn all(settings: &Settings, kubelet: KubeletOptions) -> impl Iterator<Item = NodeAgent> {
+    let Settings { name, flags, .. } = settings;
+    let proxy = proxy::Options { node_name: name.clone(), ..Default::default() };
+    let network = pod_network::Options {
+        node_name: name.clone(),
+        ipam_dir: settings.dir.join("ipam"),
+        cni_conf_dir: flags.cni_conf_dir().to_owned(),
+        ..Default::default()
+    };
+    let dns = kstore_dns::Options {
+        node_name: name.clone(),
+        cluster_domain: kubelet.cluster_domain.clone(),
+        resolv_conf: kubelet.resolv_conf.clone(),
+        ..Default::default()
+    };
+    let agents = [
+        Some(NodeAgent::Kubelet(Box::new(kubelet))),
+        flags.runs(Part::Proxy).then_some(NodeAgent::Proxy(proxy)),
+        flags.runs(Part::PodNetwork).then_some(NodeAgent::PodNetwork(network)),
+        flags.runs(Part::Dns).then_some(NodeAgent::Dns(dns)),
+    ];
+    agents.into_iter().flatten()
+}
+
+/// The address of the Service kube-dns, as soon as an API server answers.
+async fn dns_address(client: &Client) -> Option<IpAddr> {
+    loop {
+        match addons::get(client, addons::DNS_SERVICE).await {
+            Ok(service) => return service?["spec"]["clusterIP"].as_str()?.parse().ok(),
+            Err(error) => tracing::warn!(%error, "the node waits for the API server"),
+        }
+        sleep(RETRY).await;
+    }
+}
+
+/// Starts an agent again after a panic, which must not end a control plane in the same process.
+async fn supervise(client: &Client, agent: NodeAgent) -> Result<(), String> {
+    let mut running = JoinSet::new();
+    loop {
+        running.spawn(agent.clone().run(Surroundings::of(client.clone())));
+        if let Some(Ok(ended)) = running.join_next().await {
+            return ended;
+        }
+        tracing::error!("an agent of the node has panicked, and will start again");
+        sleep(RETRY).await;
+    }
+}
