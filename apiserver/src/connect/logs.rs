@@ -1,5 +1,7 @@
 //! `pods/log`: the kubelet's text, as a response or as WebSocket messages.
 
+use std::time::Duration;
+
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use futures_util::StreamExt as _;
@@ -9,6 +11,7 @@ use kstore_objects::object;
 use kstore_objects::schema::time;
 use kstore_objects::status::Status;
 use kstore_streams::{handshake, stream_over_websocket};
+use tokio::time::timeout;
 
 use super::connector::is_hollow;
 use super::locate::existing;
@@ -18,8 +21,9 @@ use crate::http::answer;
 use crate::http::info::Query;
 use crate::outbound::relay;
 
-/// A longer refusal of a kubelet is not quoted.
+/// A longer or slower refusal of a kubelet is not quoted.
 const REFUSAL_BYTES: usize = 50_000;
+const REFUSAL_TIME: Duration = Duration::from_secs(10);
 
 impl Connect<'_> {
     pub(super) async fn log(&self) -> Answer<Response> {
@@ -66,7 +70,11 @@ impl Connect<'_> {
         if head.status.is_success() {
             return Ok(Some(body));
         }
-        let text = to_bytes(body, REFUSAL_BYTES).await.unwrap_or_default();
+        if head.status.is_redirection() {
+            return Err(Box::new(Status::internal("redirects forbidden")));
+        }
+        let text = timeout(REFUSAL_TIME, to_bytes(body, REFUSAL_BYTES)).await;
+        let text = text.ok().and_then(Result::ok).unwrap_or_default();
         Err(Box::new(refusal(head.status, &String::from_utf8_lossy(&text), name)))
     }
 }
@@ -117,7 +125,6 @@ fn refusal(code: StatusCode, text: &str, pod: &str) -> Status {
         401 => ("Unauthorized", "the server has asked for the client to provide credentials"),
         403 => ("Forbidden", text),
         404 => ("NotFound", "the server could not find the requested resource"),
-        300..400 => return Status::internal("redirects forbidden"),
         _ => return Status::internal(text),
     };
     Status::new(code.as_u16(), reason, format!("{message} ( pods/log {pod})"))
