@@ -7,6 +7,7 @@ use std::process::Command;
 
 use kstore_kubernetes_types::cidr::Cidr;
 use serde_json::{Value, json};
+use tracing::warn;
 
 use super::BRIDGE;
 
@@ -58,8 +59,23 @@ pub(super) fn write_conflist(dir: &Path, text: &str) -> io::Result<()> {
     fs::rename(draft, path)
 }
 
-/// Without this module packets between the pods of a node would bypass Services and NetworkPolicies. Blocks.
-pub(super) fn load_bridge_netfilter() -> io::Result<()> {
+/// Loads what pods need, and warns of a firewall that no table of ours can overrule, such as Docker's. Blocks.
+pub(super) fn prepare_kernel() -> io::Result<()> {
+    if let Ok(listed) = Command::new("iptables").args(["-S", "FORWARD"]).output() {
+        let rules = String::from_utf8_lossy(&listed.stdout);
+        if rules.contains("-P FORWARD DROP") && !rules.contains(BRIDGE) {
+            warn!(
+                "the firewall drops forwarded packets, so pods cannot talk; to allow them: \
+                 iptables -A FORWARD -i {BRIDGE} -j ACCEPT; iptables -A FORWARD -o {BRIDGE} -j ACCEPT; \
+                 iptables -A FORWARD -m conntrack --ctstate DNAT -j ACCEPT"
+            );
+        }
+    }
+    load_bridge_netfilter()
+}
+
+/// Without this module packets between the pods of a node would bypass Services and NetworkPolicies.
+fn load_bridge_netfilter() -> io::Result<()> {
     let sysctls = Path::new("/proc/sys/net/bridge");
     if !sysctls.exists() {
         Command::new("modprobe").arg("br_netfilter").output()?;

@@ -47,7 +47,7 @@ pub fn run(surroundings: Surroundings, options: Options) -> BoxFuture<'static, R
     Box::pin(async move {
         let client = &surroundings.client;
         let table = Table::open(TABLE).await?;
-        blocking("load the kernel module br_netfilter", cni::load_bridge_netfilter).await?;
+        blocking("load the kernel module br_netfilter", cni::prepare_kernel).await?;
         let mut node = OwnNode::start(client, &options.node_name).await;
         while node.info.pod_cidrs.is_empty() {
             info!(node = options.node_name, "the pod network waits for the Node's spec.podCIDRs");
