@@ -27,6 +27,8 @@ mod probes;
 mod runtime;
 mod spec;
 mod status;
+#[cfg(test)]
+mod tests;
 mod worker;
 
 use std::sync::Arc;

@@ -113,8 +113,18 @@ pub(crate) struct Pods {
 }
 
 impl Pods {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<PodHandle>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<PodHandle>>> {
         self.handles.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn insert(&self, handle: PodHandle) -> Arc<PodHandle> {
+        let (uid, handle) = (handle.spec().uid().to_owned(), Arc::new(handle));
+        self.lock().insert(uid, Arc::clone(&handle));
+        handle
+    }
+
+    pub(crate) fn remove(&self, uid: &str) {
+        self.lock().remove(uid);
     }
 
     pub(crate) fn find(&self, uid: &str) -> Option<Arc<PodHandle>> {

@@ -73,7 +73,7 @@ impl Manager {
                     waiting.for_each(|event| event.apply_to(pods.get_or_insert_default()));
                 }),
                 Some(ended) = self.workers.join_next() => match ended {
-                    Ok(uid) => drop(context.pods.lock().remove(&uid)),
+                    Ok(uid) => context.pods.remove(&uid),
                     Err(error) => pass_panic_on(error),
                 },
                 () = sleep_until(next_sweep), if has_all_sources => {
@@ -102,17 +102,19 @@ impl Manager {
         found.filter(|found| mirrors::original(found).unwrap_or(found.uid()) == pod.uid())
     }
 
+    /// Pods that run already get their room first. Their workers start only after resizes have been decided, because one
+    /// may have been begun since the last status was written.
     async fn sync(&mut self) {
         let desired = self.desired();
         for (uid, _) in self.assigned.extract_if(.., |uid, _| !desired.contains_key(uid)) {
             self.context.pods.find(&uid).inspect(|handle| handle.remove());
         }
-        // Pods that run already come first: they have their room.
         let mut new: Vec<_> =
             desired.values().filter(|pod| self.context.pods.find(pod.uid()).is_none()).collect();
         new.sort_by_key(|pod| (!self.is_in_runtime(pod), pods::created(&***pod)));
+        let mut added = Vec::new();
         for pod in new {
-            self.add(pod).await;
+            added.extend(self.add(pod).await);
         }
         for (uid, pod) in &desired {
             if let Some(handle) = self.context.pods.find(uid).filter(|handle| !handle.is_removed())
@@ -120,6 +122,7 @@ impl Manager {
                 self.update(pod, &handle);
             }
         }
+        added.into_iter().for_each(|handle| self.start_worker(handle));
     }
 
     fn is_in_runtime(&self, pod: &Pod) -> bool {
@@ -130,11 +133,15 @@ impl Manager {
             .is_some_and(|listing| listing.pods.contains_key(pod.uid()))
     }
 
-    async fn add(&mut self, pod: &Arc<Pod>) {
+    /// `None` if the pod has to wait: admission and resizes need the Node.
+    async fn add(&mut self, pod: &Arc<Pod>) -> Option<Arc<PodHandle>> {
         let (context, now) = (&self.context, self.context.clock.now());
         let is_adopted = self.is_in_runtime(pod);
         let allocated = if is_adopted { resize::as_reported(pod) } else { Pod::clone(pod) };
-        let Some(spec) = parse(allocated, &format!("{now:.9}")) else { return };
+        if allocated.spec != pod.spec && context.node.node().borrow().is_none() {
+            return None;
+        }
+        let spec = parse(allocated, &format!("{now:.9}"))?;
         let terminal_status = if pods::is_finished(pod) {
             pod.status.clone()
         } else if is_adopted || pod.is_deleting() {
@@ -142,25 +149,23 @@ impl Manager {
         } else {
             match admission::decide(context, &spec).await {
                 Decision::Admit => None,
-                Decision::Wait => return,
+                Decision::Wait => return None,
                 Decision::Reject(verdict) => {
                     context.events(&spec).warning(&verdict.reason, &verdict.message);
                     Some(status::rejected(&spec, &verdict, now))
                 }
             }
         };
-        let handle = PodHandle::new(spec, self.published(pod), terminal_status);
-        if is_adopted {
-            // A resize may have been asked for, or even begun, since the last status was written.
-            self.update(pod, &handle);
+        let handle =
+            self.context.pods.insert(PodHandle::new(spec, self.published(pod), terminal_status));
+        if !is_adopted {
+            self.assigned.insert(pod.uid().to_owned(), Arc::clone(pod));
         }
-        self.assigned.insert(pod.uid().to_owned(), Arc::clone(pod));
-        self.start_worker(handle);
+        Some(handle)
     }
 
-    fn start_worker(&mut self, handle: PodHandle) {
-        let (uid, handle) = (handle.spec().uid().to_owned(), Arc::new(handle));
-        self.context.pods.lock().insert(uid.clone(), Arc::clone(&handle));
+    fn start_worker(&mut self, handle: Arc<PodHandle>) {
+        let uid = handle.spec().uid().to_owned();
         self.workers.spawn(worker::run(Arc::clone(&self.context), handle).map(|()| uid).boxed());
     }
 
@@ -210,7 +215,8 @@ impl Manager {
                 && context.pods.find(&uid).is_none()
             {
                 info!(uid, "removing the remains of an unknown pod");
-                let handle = PodHandle::new(Arc::new(Spec::orphan(&uid)), None, None);
+                let handle =
+                    context.pods.insert(PodHandle::new(Arc::new(Spec::orphan(&uid)), None, None));
                 handle.remove();
                 self.start_worker(handle);
             }
