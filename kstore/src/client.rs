@@ -28,6 +28,7 @@ use clap::{ArgMatches, Command};
 
 use self::arguments::Flags;
 use self::failure::{Exit, Failure};
+pub(crate) use self::manual::entries_of;
 pub(crate) use self::offline::{FOUNDERS, TOKEN};
 use self::output::{complain, say};
 use self::settings::Settings;
@@ -108,7 +109,7 @@ impl Program {
 
 /// All commands with their help.
 pub(crate) fn entries() -> Vec<Entry> {
-    manual::entries(&mut Program::Kstore.commands())
+    entries_of(&mut Program::Kstore.commands())
 }
 
 /// Runs one command. The first word is the program's name.

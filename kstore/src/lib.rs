@@ -8,6 +8,7 @@
 //!   kube-apiserver    any                   kubernetes::run_api_server, with upstream's flags
 //!   kstore            server                server::run
 //!   kstore            up                    server::up     with an API server and agents
+//!   kstore            init, join, ...       cluster::run   a cluster of several machines
 //!   kstore            apiserver             kubernetes::run_api_server, on any etcd
 //!   kstore            scheduler, ...        kubernetes::run_alone: an agent
 //!   kstore            node, check node      node::run_alone, node::check
@@ -28,6 +29,7 @@ use std::process::ExitCode;
 use kubernetes::{Agent, Program};
 
 mod client;
+mod cluster;
 mod envtest;
 mod kubernetes;
 mod man;
@@ -58,6 +60,7 @@ fn kstore(words: Vec<OsString>) -> ExitCode {
     match command {
         "server" => server::run(&flags()),
         "up" => server::up(&flags()),
+        "init" | "join" | "reset" | "token" | "certs" => cluster::run(&words),
         "envtest" => envtest::run(&flags()),
         "node" => node::run_alone(&flags()),
         "check" if words.get(2).is_some_and(|word| word == "node") => node::check(&words[2..]),

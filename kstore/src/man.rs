@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use kstore_host::os::OsDisk;
 use kstore_host::{Disk, OpenMode, make_directory};
 
-use crate::{client, complain, envtest, kubernetes, overview, print, server, version};
+use crate::{client, cluster, complain, envtest, kubernetes, overview, print, server, version};
 
 const HELP: &str = "\
 usage: kstore man [DIR]
@@ -75,6 +75,7 @@ fn entries() -> Vec<Entry> {
         vec![top, own("man", HELP.to_owned()), own("envtest", envtest::HELP.to_owned())];
     entries.extend(server::helps().into_iter().map(|(name, help)| own(name, help)));
     entries.extend(kubernetes::helps().into_iter().map(|(name, help)| own(name, help)));
+    entries.extend(cluster::entries());
     entries.extend(client::entries());
     entries
 }

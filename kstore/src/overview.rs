@@ -20,6 +20,16 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         ],
     ),
     (
+        "make a cluster of several machines",
+        &[
+            ("init", "the first control plane; it prints the line with which others join"),
+            ("join", "a worker, or a further control plane"),
+            ("reset", "take a machine out, and delete its pods and data"),
+            ("token", "the tokens with which machines join"),
+            ("certs", "when certificates expire; renew them"),
+        ],
+    ),
+    (
         "look and change",
         &[
             ("get, put, del", "read, write and delete keys"),

@@ -38,14 +38,16 @@ mod up;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use config::{Asked, Config};
+use config::Asked;
 use kstore_host::Disk;
 use kstore_host::os::OsDisk;
 
 use crate::client::{FOUNDERS, TOKEN};
 
+pub(crate) use config::Config;
 pub(crate) use greeting::in_shell;
 pub(crate) use in_memory::Medium;
+pub(crate) use serve::serve_beside;
 
 /// The help of each command.
 pub(crate) fn helps() -> [(&'static str, String); 2] {
@@ -61,6 +63,15 @@ pub(crate) fn run(words: &[OsString]) -> ExitCode {
 pub(crate) fn up(words: &[OsString]) -> ExitCode {
     let (node, words) = crate::node::Flags::extract(words).unwrap_or_else(|error| error.exit());
     begin("kstore up", &words, |given| Config::of_up(given, node))
+}
+
+/// A member with these flags, each `NAME=VALUE`. The environment has no say.
+pub(crate) fn configure(flags: &[String]) -> Result<Config, String> {
+    let words: Vec<OsString> = flags.iter().map(|flag| format!("--{flag}").into()).collect();
+    match Config::of(&flags::Given::read(&words, std::iter::empty())?)? {
+        Asked::Serve(config) => Ok(*config),
+        Asked::Print(text) => Err(text),
+    }
 }
 
 /// The flags, and those that `snapshot restore` has left in the data directory for the first start.

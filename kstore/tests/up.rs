@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "what a test needs is there or the test has failed")]
 #![allow(clippy::disallowed_methods, reason = "the kernel's tables are files")]
 
+#[path = "up/cluster.rs"]
+mod cluster;
 #[path = "up/for_tests.rs"]
 mod for_tests;
 mod support;

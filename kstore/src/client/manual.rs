@@ -36,7 +36,7 @@ pub(super) fn dress(top: Command) -> Command {
 }
 
 /// All commands that have a help, with it.
-pub(super) fn entries(top: &mut Command) -> Vec<Entry> {
+pub(crate) fn entries_of(top: &mut Command) -> Vec<Entry> {
     let mut entries = Vec::new();
     collect(top, "", &mut entries);
     entries

@@ -10,7 +10,7 @@
 
 mod agents;
 mod alone;
-mod files;
+pub(crate) mod files;
 mod fixed_tokens;
 mod flags;
 mod front_proxy;

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use kstore_kubernetes_client::Client;
 use tracing::level_filters::LevelFilter;
 
 use super::preflight::{self, Need};
 use super::{Flags, Settings, flags};
+use crate::cluster::connection::Connection;
 use crate::kubernetes::{config_of, until_stopped};
 use crate::server::logs::{self, Logs};
 
@@ -87,9 +87,10 @@ impl Alone {
         };
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-        runtime
-            .map_err(|error| format!("start threads: {error}"))?
-            .block_on(async { until_stopped(super::run(Client::new(&config)?, settings)).await })
+        runtime.map_err(|error| format!("start threads: {error}"))?.block_on(async {
+            let client = Connection::open(config, Some(&settings.dir))?.into_client();
+            until_stopped(super::run(client, settings)).await
+        })
     }
 }
 

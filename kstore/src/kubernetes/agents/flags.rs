@@ -10,6 +10,7 @@ use kstore_host::os::OsDisk;
 use kstore_objects::schema::yaml;
 use tracing::level_filters::LevelFilter;
 
+use crate::cluster::connection::TlsBootstrap;
 use crate::kubernetes::files::read_named;
 use crate::server::logs;
 
@@ -17,6 +18,7 @@ use crate::server::logs;
 #[derive(Debug, Default)]
 pub(super) struct Process {
     pub(super) kubeconfig: Option<PathBuf>,
+    pub(super) tls_bootstrap: TlsBootstrap,
     pub(super) lease: Option<String>,
     pub(super) leader_elect: Option<bool>,
     pub(super) use_accounts: bool,
@@ -67,6 +69,7 @@ impl Process {
     /// What the flags say; else a scheduler's configuration file; else the environment.
     pub(super) fn of(given: &ArgMatches) -> Result<Self, String> {
         let mut process = options(PROCESS, given)?;
+        process.tls_bootstrap = options(TlsBootstrap::FLAGS, given)?;
         if let Ok(Some(path)) = given.try_get_one::<String>("config") {
             let (file, _) = yaml::parse(read_named(&OsDisk, Path::new(path))?.as_bytes())?;
             let text = |part: &str, field: &str| {

@@ -27,6 +27,7 @@ pub(crate) use flags::set_flag;
 pub(crate) use of_node::NodeAgent;
 
 use super::files::read_named;
+use crate::cluster::connection::{Connection, TlsBootstrap};
 use crate::server::logs::{self, Logs};
 use flags::{PROCESS, Process};
 
@@ -108,7 +109,9 @@ impl Agent {
             Self::ControllerManager => flags::lines(controllers::FLAGS),
             Self::CloudControllerManager => flags::lines(cloud::FLAGS),
             Self::Hollow => flags::lines(hollow::FLAGS),
-            Self::Kubelet => flags::lines(&kstore_kubelet::FLAGS),
+            Self::Kubelet => {
+                [flags::lines(TlsBootstrap::FLAGS), flags::lines(&kstore_kubelet::FLAGS)].concat()
+            }
             Self::Proxy => flags::lines(proxy::FLAGS),
             Self::PodNetwork => flags::lines(pod_network::FLAGS),
             Self::Dns => flags::lines(kstore_dns::FLAGS),
@@ -200,14 +203,28 @@ fn run(agent: Agent, given: &ArgMatches) -> Result<(), String> {
     runtime.map_err(|error| format!("start threads: {error}"))?.block_on(serve(process, work))
 }
 
-async fn serve(process: Process, work: Work) -> Result<(), String> {
-    let config = config_of(&process.kubeconfig.ok_or("--kubeconfig is needed")?)?;
-    let authorities = config.authorities.clone();
-    let mut client = Client::new(&config)?;
-    if process.use_accounts {
-        let anonymous = Config { identity: None, credentials: Credentials::Nothing, ..config };
-        client = with_service_accounts(client, Client::new(&anonymous)?);
+/// The client of a process. The agents of a node switch between API servers.
+async fn connect(process: &Process, kubeconfig: &Path, work: &Work) -> Result<Client, String> {
+    if let Work::Node(NodeAgent::Kubelet(options)) = work {
+        let name = options.node_name.trim().to_lowercase();
+        return process.tls_bootstrap.connect(name, kubeconfig, &options.root_dir).await;
     }
+    let config = config_of(kubeconfig)?;
+    if let Work::Node(_) = work {
+        return Ok(Connection::open(config, None)?.into_client());
+    }
+    let client = Client::new(&config)?;
+    if !process.use_accounts {
+        return Ok(client);
+    }
+    let anonymous = Config { identity: None, credentials: Credentials::Nothing, ..config };
+    Ok(with_service_accounts(client, Client::new(&anonymous)?))
+}
+
+async fn serve(process: Process, work: Work) -> Result<(), String> {
+    let kubeconfig = process.kubeconfig.as_deref().ok_or("--kubeconfig is needed")?;
+    let client = connect(&process, kubeconfig, &work).await?;
+    let authorities = config_of(kubeconfig)?.authorities;
     let surroundings = Surroundings::of(client);
     if let Some(address) = process.metrics_address {
         let listener = TcpListener::bind(address).await;
