@@ -41,15 +41,16 @@ make_keys() {
 start_control_plane() {
   local flags=(--secure-port 6443 --bind-address 0.0.0.0 --advertise-address 192.0.2.11 --service-cluster-ip-range 10.96.0.0/12
     --tls-cert-file "$pki/server.crt" --tls-private-key-file "$pki/server.key" --client-ca-file "$pki/ca.crt"
-    --authorization-mode Node,RBAC --enable-admission-plugins NodeRestriction --allow-privileged=true
+    --authorization-mode Node,RBAC --allow-privileged=true
     --service-account-key-file "$pki/sa.pub" --service-account-signing-key-file "$pki/sa.key"
     --service-account-issuer https://kubernetes.default.svc.cluster.local --kubelet-preferred-address-types InternalIP
     --kubelet-client-certificate "$pki/admin.crt" --kubelet-client-key "$pki/admin.key")
   if [ "${SERVER:-}" = upstream ]; then
     lab start n1 etcd "$PEERS/etcd" --data-dir /var/lib/etcd --log-level error
-    lab start n1 server "$PEERS/kube-apiserver" --etcd-servers http://127.0.0.1:2379 "${flags[@]}"
+    lab start n1 server "$PEERS/kube-apiserver" --etcd-servers http://127.0.0.1:2379 --enable-admission-plugins NodeRestriction "${flags[@]}"
   else
-    lab start n1 server "$kstore" server --data-dir /var/lib/kstore "${flags[@]}"
+    lab start n1 store "$kstore" server --data-dir /var/lib/store
+    lab start n1 server "$kstore" apiserver --etcd-servers http://127.0.0.1:2379 --data-dir /var/lib/kstore "${flags[@]}"
   fi
   lab exec switch curl -fsk -o /dev/null --retry 90 --retry-delay 1 --retry-all-errors https://192.0.2.11:6443/readyz
   lab start n1 scheduler "$kstore" scheduler "${admin[@]}" --leader-elect=false
