@@ -185,9 +185,10 @@ fn aggregate(catalogue: &Catalogue, aggregator: &Aggregator, which: Which) -> Va
 }
 
 fn aggregated_version(catalogue: &Catalogue, of: &GroupVersion) -> Value {
-    let resources = match &of.backend {
-        Some(backend) => backend.findings().resources.map(|resources| resources.to_vec()),
-        None => Some(aggregated_resources(catalogue, &of.group, &of.version)),
+    let resources = match (&of.backend, &of.embedded) {
+        (Some(backend), _) => backend.findings().resources.map(|resources| resources.to_vec()),
+        (None, Some(api)) => Some(api.resources.to_vec()),
+        (None, None) => Some(aggregated_resources(catalogue, &of.group, &of.version)),
     };
     match resources {
         Some(resources) => {

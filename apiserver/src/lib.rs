@@ -27,3 +27,5 @@ mod registry;
 pub mod server;
 pub mod storage;
 mod throttle;
+
+pub use aggregation::embedded::{EmbeddedApi, Handler};

@@ -15,12 +15,13 @@
 pub(crate) mod availability;
 mod backend;
 mod documents;
+pub(crate) mod embedded;
 mod priority;
 pub(crate) mod proxy;
 pub(crate) mod registration;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak};
 
 use kstore_host::process::most_connections;
 use kstore_kinds::{Catalogue, api_service};
@@ -30,6 +31,7 @@ use tokio::sync::{Notify, Semaphore};
 use crate::http::reviews;
 use crate::openapi::RemoteSchemas;
 pub(crate) use backend::Backend;
+use embedded::EmbeddedApi;
 use priority::Priority;
 use registration::Managed;
 
@@ -44,11 +46,12 @@ pub(crate) struct Aggregator {
     connections: Arc<Semaphore>,
 }
 
-/// Both by the name of the APIService.
+/// The maps are by the name of the APIService.
 #[derive(Default)]
 struct Known {
     entries: BTreeMap<String, Entry>,
     backends: BTreeMap<String, Arc<Backend>>,
+    embedded: Weak<EmbeddedApi>,
 }
 
 /// What registration and discovery need of an APIService.
@@ -84,6 +87,7 @@ pub(crate) struct GroupVersion {
     pub(crate) priority: Priority,
     /// Who serves it, if this server does not.
     pub(crate) backend: Option<Arc<Backend>>,
+    pub(crate) embedded: Option<Arc<EmbeddedApi>>,
 }
 
 impl Default for Aggregator {
@@ -142,6 +146,7 @@ impl Aggregator {
     pub(crate) fn versions(&self, catalogue: &Catalogue) -> Vec<GroupVersion> {
         let local = local_versions(catalogue);
         let known = self.known();
+        let embedded = known.embedded();
         let mut all: BTreeMap<&String, Priority> =
             local.iter().map(|(name, managed)| (name, managed.priority(name))).collect();
         for (name, entry) in &known.entries {
@@ -149,10 +154,18 @@ impl Aggregator {
                 all.insert(name, entry.priority);
             }
         }
+        all.extend(embedded.iter().map(|api| (&api.name, Priority::EMBEDDED)));
         let version = |(name, priority): (&String, Priority)| {
             let (group, version) = group_and_version(name);
             let backend = known.backends.get(name).cloned();
-            GroupVersion { group: group.to_owned(), version: version.to_owned(), priority, backend }
+            let embedded = embedded.clone().filter(|api| api.name == *name);
+            GroupVersion {
+                group: group.to_owned(),
+                version: version.to_owned(),
+                priority,
+                backend,
+                embedded,
+            }
         };
         all.into_iter().map(version).collect()
     }

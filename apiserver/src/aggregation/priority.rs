@@ -13,6 +13,9 @@ impl Priority {
     /// Of every version of custom resources.
     pub(super) const CUSTOM: Self = Self { group: 1_000, version: 100 };
 
+    /// Of an embedded API: metrics-server's numbers.
+    pub(super) const EMBEDDED: Self = Self { group: 100, version: 100 };
+
     pub(super) fn built_in(group: &str, version: &str) -> Self {
         let version = match (group, version) {
             ("", _) => 1,

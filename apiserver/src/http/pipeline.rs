@@ -30,7 +30,7 @@ use crate::auth::lookup::Answer;
 use crate::auth::{self, Attributes, User, impersonation};
 use crate::connect::Connect;
 use crate::server::Server;
-use crate::{definitions, discovery};
+use crate::{EmbeddedApi, definitions, discovery};
 
 /// How many requests are worked on at once, beyond watches: reads, and writes. What comes then is
 /// told to come again (upstream's numbers).
@@ -111,6 +111,9 @@ impl Stages<'_> {
         if let Some(backend) = self.server.aggregator.backend_at(&self.info.path) {
             return Box::pin(self.proxied(&backend, &user, body)).await;
         }
+        if let Some(api) = self.server.aggregator.embedded_at(&self.info.path) {
+            return Box::pin(self.embedded(&api, &user)).await;
+        }
         let mut route = Route::of(self.catalogue, self.info, &self.parts.method);
         if let Err(status) = &route
             && **status == Status::no_such_path()
@@ -161,6 +164,16 @@ impl Stages<'_> {
         let mut response = connect.answer(body).await.unwrap_or_else(|status| self.failed(&status));
         response.extensions_mut().insert(Lasts(LONGEST_SESSION));
         Outgoing { response, warnings: warnings.into_inner().unwrap_or_default() }
+    }
+
+    /// A request for an extension API of this process, with the query as it was authorised.
+    async fn embedded(&self, api: &EmbeddedApi, user: &User) -> Answer<Outgoing> {
+        let place = Place::among(self.server, Class::Long, user)?;
+        let target = format!("{}{}", self.parts.uri.path(), self.query.encoded());
+        let request = Request::builder().method(&self.parts.method).uri(target).body(());
+        let request = request.map_err(|why| Status::bad_request(why.to_string()))?;
+        let response = timeout(REQUEST, api.answer(request)).await.map_err(|_| timed_out())?;
+        Ok(Outgoing::from(response.map(Body::from)).keeping(place))
     }
 
     async fn who(&self) -> Answer<User> {

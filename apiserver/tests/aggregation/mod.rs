@@ -254,3 +254,23 @@ async fn a_server_that_is_contradicted_insists_slowly() {
     }
     assert!(begun.elapsed() >= Duration::from_secs(29));
 }
+
+#[tokio::test]
+async fn an_embedded_api_is_served_and_discovered_unless_an_api_service_has_its_name() {
+    let cluster = available().await;
+    let embed = |group: &str| {
+        let list = json!({"groupVersion": format!("{group}/v1"), "resources": []});
+        let handler: kstore_apiserver::Handler =
+            Box::new(|_| Box::pin(async { http::Response::new("embedded".to_owned()) }));
+        cluster.bench.server.embed(&list, handler)
+    };
+    let birds = embed("birds.example.com");
+    assert_eq!(cluster.text("/apis/birds.example.com/v1/owls", &[]).await.1, "embedded");
+    assert!(cluster.text("/apis", &[]).await.1.contains("birds.example.com/v1"));
+    drop(birds);
+    assert!(!cluster.text("/apis", &[]).await.1.contains("birds"));
+
+    let _fish = embed("fish.example.com");
+    assert_ne!(cluster.text(FISH, &[]).await.1, "embedded");
+    assert_eq!(cluster.discovered().await["resources"][0]["resource"], "cods");
+}
