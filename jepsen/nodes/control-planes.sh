@@ -13,7 +13,6 @@ readonly data=/var/lib/kstore token=abcdef.0123456789abcdef
 node_flags=(--node "${NODE:-real}" --registry-mirror "$registry" "${kubelet_flags[@]/#--/--kubelet-arg=}")
 # Nodes get certificates that are soon due for rotation.
 node_flags+=(--controller-manager-arg cluster-signing-duration=4m)
-passed=0
 via=n1 # the control plane that the checks ask
 
 address() { echo "192.0.2.1${1#n}"; }
@@ -22,23 +21,7 @@ on() { lab exec "$1" timeout 200 "$kstore" "${@:2}"; }
 start() { lab start "$1" kstore "$kstore" "${@:2}" "${node_flags[@]}"; }
 kube() { lab exec switch "$kubectl" --kubeconfig "$LAB/kubeconfig" --cache-dir "$LAB/cache" --server "https://$(address $via):6443" --request-timeout 10s "$@"; }
 
-check() { # check WHAT COMMAND...: ends the suite if the command fails
-  local begun=$SECONDS
-  "${@:2}" >"$LAB/check.log" 2>&1 || { echo "FAILED: $1"; tail -n 15 "$LAB/check.log" "$LAB"/n?/kstore.log; exit 1; }
-  echo "ok: $1 ($((SECONDS - begun)) s)"
-  passed=$((passed + 1))
-}
-
-eventually() {
-  local deadline=$((SECONDS + 270))
-  until "$@"; do ((SECONDS < deadline)) || return 1; sleep 1; done
-}
-
-says() { local text; text="$("${@:2}")" && echo "$text" && grep -q -- "$1" <<<"$text"; }                  # PATTERN COMMAND...
-fails_with() { local text; ! text="$("${@:2}" 2>&1)" && echo "$text" && grep -q -- "$1" <<<"$text"; }     # PATTERN COMMAND...
 is_refused() { fails_with "$1" on n4 "${@:2}" "${node_flags[@]}"; }                                       # PATTERN ARGUMENT...
-has_ended() { ! lab signal "$1" kstore 0 2>/dev/null; }
-stop() { lab signal "$1" kstore "$2" && eventually has_ended "$1"; }                                      # MACHINE SIGNAL
 is_reset() { on "$1" reset --force && [ -z "$(ls -A "$(disk "$1")")" ]; }
 has_rotated() { ! cmp -s "$LAB/first.pem" "$(disk n4)/pki/kubelet-client-current.pem"; }
 is_ready() { [ "$(kube get node "$1" -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')" = True ]; }

@@ -61,3 +61,21 @@ END
 start_cluster() { # start_cluster KSTORE MACHINES
   if [ -n "${SERVER:-}${AGENTS:-}" ]; then "$nodes/twins.sh" "$@"; else "$nodes/cluster.sh" "$@"; fi
 }
+
+passed=0
+check() { # check WHAT COMMAND...: ends the suite if the command fails
+  local begun=$SECONDS
+  "${@:2}" >"$LAB/check.log" 2>&1 || { echo "FAILED: $1"; tail -n 15 "$LAB/check.log" "$LAB"/n?/kstore.log; exit 1; }
+  echo "ok: $1 ($((SECONDS - begun)) s)"
+  passed=$((passed + 1))
+}
+
+eventually() {
+  local deadline=$((SECONDS + 270))
+  until "$@"; do ((SECONDS < deadline)) || return 1; sleep 1; done
+}
+
+says() { local text; text="$("${@:2}")" && echo "$text" && grep -q -- "$1" <<<"$text"; }                  # PATTERN COMMAND...
+fails_with() { local text; ! text="$("${@:2}" 2>&1)" && echo "$text" && grep -q -- "$1" <<<"$text"; }     # PATTERN COMMAND...
+has_ended() { ! lab signal "$1" kstore 0 2>/dev/null; }
+stop() { lab signal "$1" kstore "$2" && eventually has_ended "$1"; }                                      # MACHINE SIGNAL

@@ -16,7 +16,6 @@ mod flags;
 mod front_proxy;
 mod kubelets;
 mod local;
-pub(crate) mod metrics_api;
 mod serve;
 mod shared;
 

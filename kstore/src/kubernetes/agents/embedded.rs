@@ -9,9 +9,11 @@ use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use futures_util::future::{BoxFuture, pending};
 use http::Request;
+use kstore_apiserver::EmbeddedApi;
 use kstore_apiserver::auth::User;
 use kstore_apiserver::auth::authentication::PeerUser;
 use kstore_apiserver::server::Server;
+use kstore_cluster_agents::resource_metrics::{MetricsApi, discovery};
 use kstore_cluster_agents::{Agents, Surroundings, controllers};
 use kstore_host::os::OsDisk;
 use kstore_kubernetes_client::{Actor, Answer, Client, Error, Transport};
@@ -21,6 +23,8 @@ use crate::kubernetes::files::read_named;
 
 /// How long agents rest after a lost lease or a panic. The API server goes on, so the object that caused it can be deleted.
 const RESTART: Duration = Duration::from_secs(5);
+
+const METRICS: &str = "metrics-server";
 
 /// The controllers' flags that name keys, and the files that the API server keeps them in.
 const KEYS: [(&str, &str); 4] = [
@@ -33,6 +37,7 @@ const KEYS: [(&str, &str); 4] = [
 /// The agents; they end when this is dropped.
 pub(crate) struct Embedded {
     _supervisor: JoinSet<()>,
+    _metrics_api: Option<Arc<EmbeddedApi>>,
 }
 
 impl Embedded {
@@ -48,11 +53,19 @@ impl Embedded {
                 (flag.set)(options, &read_named(&OsDisk, &dir.join(file))?)?;
             }
         }
-        let surroundings = Surroundings::of(Client::over(Arc::new(InProcess(server))));
+        let client = Client::over(Arc::new(InProcess(Arc::clone(&server))));
+        let metrics_api = agents.hollow.is_empty().then(|| serve_metrics(&server, &client));
         let mut supervisor = JoinSet::new();
-        supervisor.spawn(supervise(surroundings, agents));
-        Ok(Self { _supervisor: supervisor })
+        supervisor.spawn(supervise(Surroundings::of(client), agents));
+        Ok(Self { _supervisor: supervisor, _metrics_api: metrics_api })
     }
+}
+
+/// Answers `metrics.k8s.io` with the kubelets' figures, until the result is dropped.
+fn serve_metrics(server: &Server, client: &Client) -> Arc<EmbeddedApi> {
+    let client = client.acting_as(Actor { program: METRICS, account: None });
+    let api = MetricsApi::new(Surroundings::of(client));
+    server.embed(&discovery(), Box::new(move |request| api.answer(request)))
 }
 
 async fn supervise(surroundings: Surroundings, agents: Agents) {
@@ -91,6 +104,11 @@ fn user(actor: Option<&Actor>) -> User {
             format!("system:serviceaccount:kube-system:{account}")
         }
         Some(Actor { program: "kubelet", .. }) => "kstore:hollow".to_owned(),
+        Some(Actor { program: METRICS, .. }) => {
+            // It asks kubelets through the proxy path, and that right alone opens every container.
+            groups.push("system:masters".to_owned());
+            "kstore:metrics".to_owned()
+        }
         Some(Actor { program, .. }) => format!("system:{program}"),
         // The shared watches.
         None => "system:kube-controller-manager".to_owned(),
