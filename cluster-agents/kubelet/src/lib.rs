@@ -11,7 +11,8 @@
 //! `plan` and `status` are pure. Volumes, the Node with its cgroups, and the server are crates of their own.
 //!
 //! Invariant: the kubelet may be killed at any moment. It reads what it needs from the runtime, the API server and its
-//! checkpoints, and stops no container that it would not have stopped otherwise.
+//! checkpoints, and stops no container that it would not have stopped otherwise. (The runtime fails a container whose
+//! start is cut off halfway.)
 
 mod checkpoints;
 mod config;

@@ -64,22 +64,25 @@ fn rotated(log: &Path) -> io::Result<Vec<PathBuf>> {
     entries(folder, &|name| name.starts_with(&prefix))
 }
 
-/// Removes the links to one log, or to all in a folder. Blocking.
-fn unlink(options: &KubeletOptions, logs: &Path) -> io::Result<()> {
+/// Removes the links into a pod's folder. Blocking.
+fn unlink(options: &KubeletOptions, folder: &Path) -> io::Result<()> {
     for link in entries(&options.container_logs_dir, &|_| true)? {
-        if fs::read_link(&link).is_ok_and(|log| log.starts_with(logs)) {
+        if fs::read_link(&link).is_ok_and(|log| log.starts_with(folder)) {
             unless_missing(fs::remove_file(link))?;
         }
     }
     Ok(())
 }
 
-/// Blocking.
-pub(crate) fn remove_of_container(options: &KubeletOptions, log: &Path) -> io::Result<()> {
-    if !log.starts_with(&options.pod_logs_dir) {
+/// An instance that never ran leaves its log to the next one. Blocking.
+pub(crate) fn remove_of_container(options: &KubeletOptions, instance: &Instance) -> io::Result<()> {
+    let (log, suffix) = (&instance.log_path, format!("-{}.log", instance.id));
+    entries(&options.container_logs_dir, &|name| name.ends_with(&suffix))?
+        .into_iter()
+        .try_for_each(fs::remove_file)?;
+    if !instance.has_ended() || !log.starts_with(&options.pod_logs_dir) {
         return Ok(());
     }
-    unlink(options, log)?;
     rotated(log)?.into_iter().try_for_each(fs::remove_file)?;
     unless_missing(fs::remove_file(log)).map(drop)
 }

@@ -57,7 +57,7 @@ pub(crate) async fn container(
     let resources =
         context.node.container_resources(&spec.pod, container.base.resources.as_ref(), name);
     Ok(v1::ContainerConfig {
-        metadata: Some(v1::ContainerMetadata { name: name.to_owned(), attempt: start.attempt }),
+        metadata: Some(v1::ContainerMetadata { name: name.to_owned(), attempt: start.serial }),
         image: Some(v1::ImageSpec {
             image: pulled.image.id.clone(),
             user_specified_image: container.image().to_owned(),

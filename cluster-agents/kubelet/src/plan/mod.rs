@@ -66,6 +66,7 @@ pub(crate) struct Start {
     pub(crate) container: Arc<ContainerSpec>,
     pub(crate) sandbox: Sandbox,
     pub(crate) attempt: u32,
+    pub(crate) serial: u32,
     pub(crate) round: u32,
     pub(crate) next_back_off: Duration,
     /// An instance that was created for this attempt, but not started.
@@ -163,16 +164,20 @@ impl Plan {
         if !delay.is_zero() {
             self.back_offs.insert(container.name().to_owned(), BackOff { delay, left });
         }
-        let unstarted = observed.of(container.name()).first().filter(|one| !one.has_ended());
-        if !left.is_zero() || unstarted.is_some_and(|one| is_abandoned(one, Some(sandbox))) {
+        if !left.is_zero() {
             return;
         }
+        // The start does not wait for the removal of abandoned instances: containerd may refuse that until it restarts.
+        let all = observed.of(container.name());
+        let unstarted =
+            all.first().filter(|one| !one.has_ended() && !is_abandoned(one, Some(sandbox)));
         let next = last.map_or(0, |last| last.attempt.saturating_add(1));
         let doubled = (delay * 2).clamp(BACK_OFF_FIRST, BACK_OFF_MOST);
         self.steps.push(Step::Start(Box::new(Start {
             container: Arc::clone(container),
             sandbox: sandbox.clone(),
             attempt: unstarted.map_or(next, |instance| instance.attempt),
+            serial: all.iter().map(|one| one.serial.saturating_add(1)).fold(next, u32::max),
             round,
             next_back_off: if last.is_some() { doubled } else { Duration::ZERO },
             created: unstarted.map(|instance| instance.id.clone()),
@@ -240,11 +245,8 @@ fn wind_down(situation: &Situation) -> Vec<Step> {
     if situation.goal != Goal::Purge {
         return Vec::new();
     }
-    let container = observed.all().find(|instance| instance.state != State::Lost);
-    match (container, observed.sandboxes.first()) {
-        (Some(instance), _) => vec![Step::RemoveContainer(Arc::clone(instance))],
-        (None, Some(sandbox)) => vec![Step::RemoveSandbox(sandbox.id.clone())],
-        (None, None) if progress.is_purged => Vec::new(),
-        (None, None) => vec![Step::Purge],
-    }
+    let containers = observed.all().filter(|instance| instance.state != State::Lost);
+    let sandboxes = observed.sandboxes.iter().map(|one| Step::RemoveSandbox(one.id.clone()));
+    let files = (!progress.is_purged).then_some(Step::Purge);
+    containers.cloned().map(Step::RemoveContainer).chain(sandboxes).chain(files).collect()
 }

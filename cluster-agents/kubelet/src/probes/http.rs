@@ -142,3 +142,17 @@ async fn exchange(url: &Uri, headers: HeaderMap) -> Result<Parts, Failure> {
     // The connection ends when the sender and the body are dropped.
     tokio::join!(response, connection).0
 }
+
+#[cfg(test)]
+mod tests {
+    use super::resolve;
+
+    #[test]
+    fn a_location_is_resolved_against_the_request() {
+        let base = "http://pod:80/a/b?c".parse().unwrap();
+        assert_eq!(resolve(&base, "./d").unwrap(), "http://pod:80/a/d");
+        assert_eq!(resolve(&base, "/d").unwrap(), "http://pod:80/d");
+        assert_eq!(resolve(&base, "//other/d").unwrap().host(), Some("other"));
+        assert_eq!(resolve(&base, "https://pod@other/").unwrap().host(), Some("other"));
+    }
+}

@@ -48,7 +48,7 @@ pub(crate) struct Sandbox {
 pub(crate) enum State {
     #[default]
     Created,
-    /// The start was cancelled because the kubelet died during the call. It does not count as a run.
+    /// The kubelet died while starting it, before its program was executed. It does not count as a run.
     Interrupted,
     Running,
     Unknown,
@@ -65,6 +65,8 @@ pub(crate) struct Instance {
     pub(crate) sandbox_id: String,
     /// The restart count.
     pub(crate) attempt: u32,
+    /// Makes its name unique in the runtime. Unlike `attempt` it counts instances that never ran, too.
+    pub(crate) serial: u32,
     pub(crate) state: State,
     pub(crate) started: Option<Timestamp>,
     pub(crate) finished: Option<Timestamp>,

@@ -57,7 +57,7 @@ pub(crate) async fn observe(
         observed.instances.entry(name.to_owned()).or_default().push(instance);
     }
     for instances in observed.instances.values_mut() {
-        instances.sort_by_key(|instance| Reverse(instance.attempt));
+        instances.sort_by_key(|instance| Reverse((instance.attempt, instance.serial)));
     }
     Ok(observed)
 }
@@ -81,10 +81,15 @@ fn state(state: ContainerState) -> State {
     }
 }
 
+/// A start that was cancelled later, when the task existed, may have executed the program, and so counts as a failed run.
+fn is_interrupted(status: &v1::ContainerStatus) -> bool {
+    status.message.starts_with("failed to create containerd task")
+        && status.message.trim_end_matches(": unknown").ends_with(": context canceled")
+}
+
 async fn inspect(context: &Context, uid: &str, listed: &v1::Container) -> Result<Instance, Error> {
     let status = context.runtime.container_status(&listed.id).await?;
-    let is_interrupted = status.started_at == 0 && status.message.contains(": context canceled");
-    let state = if is_interrupted { State::Interrupted } else { state(status.state()) };
+    let state = if is_interrupted(&status) { State::Interrupted } else { state(status.state()) };
     let mut messages = vec![status.message.clone()];
     if state == State::Exited {
         messages.push(termination_message(&context.options.pod_dir(uid), &status).await);
@@ -95,7 +100,8 @@ async fn inspect(context: &Context, uid: &str, listed: &v1::Container) -> Result
         id: status.id,
         name: metadata.name,
         sandbox_id: listed.pod_sandbox_id.clone(),
-        attempt: metadata.attempt,
+        attempt: number(notes, annotations::RESTART_COUNT).unwrap_or(metadata.attempt),
+        serial: metadata.attempt,
         state,
         started: timestamp(status.started_at),
         finished: timestamp(status.finished_at),

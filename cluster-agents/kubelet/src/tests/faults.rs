@@ -114,3 +114,19 @@ async fn an_orphan_is_removed_but_not_before_the_api_server_has_answered() {
     pass(15).await;
     node.assert_nothing_is_left().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_container_that_never_ran_and_cannot_be_removed_does_not_block_its_pod() {
+    let mut node = TestNode::new().await;
+    node.double.delay("StartContainer", std::time::Duration::from_secs(100));
+    node.create("p", json!({"containers": [server("app")]}));
+    pass(3).await;
+    node.double.heal();
+    node.double.fail("RemoveContainer", kstore_cri::Error::new(kstore_cri::Code::Unknown, "busy"));
+    node.kubelet = None;
+    node.double.cut_power();
+    node.restart().await;
+    pass(5).await;
+    assert_eq!(node.app()["ready"], true);
+    assert_eq!(node.app()["restartCount"], 0);
+}

@@ -9,8 +9,11 @@ use tracing::warn;
 use crate::plan::Step;
 use crate::spec::Spec;
 
-const PAUSE_FIRST: Duration = Duration::from_millis(500);
+const PAUSE_FIRST: Duration = Duration::from_millis(250);
 const PAUSE_MOST: Duration = Duration::from_secs(10);
+
+/// Volumes have a back-off of their own, and are only asked how far they are.
+const VOLUMES_PAUSE_MOST: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct StepError {
@@ -85,7 +88,8 @@ impl Retries {
         if let (None, Some(error)) = (&failed_before, &error) {
             warn!(pod = %spec, ?subject, error = error.message, "a step has failed");
         }
-        let pause = failed_before.map_or(PAUSE_FIRST, |retry| (retry.pause * 2).min(PAUSE_MOST));
+        let most = if subject == Subject::Volumes { VOLUMES_PAUSE_MOST } else { PAUSE_MOST };
+        let pause = failed_before.map_or(PAUSE_FIRST, |retry| (retry.pause * 2).min(most));
         let due =
             Instant::now() + error.as_ref().and_then(|error| error.retry_after).unwrap_or(pause);
         self.0.insert(subject, Retry { error, pause, due });

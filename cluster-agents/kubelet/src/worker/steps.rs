@@ -56,7 +56,7 @@ impl Executor {
             Step::Prepare => {
                 let result =
                     self.unless_terminating(context.volumes.set_up(&spec.pod).boxed()).await;
-                result.unwrap_or(Ok(())).map_err(StepError::retry_soon)?;
+                result.unwrap_or(Ok(()))?;
             }
             Step::RunSandbox { attempt } => self.run_sandbox(attempt).boxed().await?,
             Step::Start(start) => self.start(&start).boxed().await?,
@@ -158,14 +158,14 @@ impl Executor {
 
     /// Files go first: afterwards nothing would lead to them.
     async fn remove_container(&self, instance: Arc<Instance>) -> Result<(), String> {
-        let (options, log) = (Arc::clone(&self.context.options), instance.log_path.clone());
-        let message = files::is_plain_name(&instance.name)
+        let (options, id) = (Arc::clone(&self.context.options), instance.id.clone());
+        let message = (instance.has_ended() && files::is_plain_name(&instance.name))
             .then(|| options.termination_file(self.spec.uid(), &instance.name, instance.attempt));
         files::blocking(move || {
             files::unless_missing(message.map_or(Ok(()), fs::remove_file))?;
-            logs::remove_of_container(&options, &log)
+            logs::remove_of_container(&options, &instance)
         })
         .await?;
-        unless_gone(self.context.runtime.remove_container(&instance.id).await)
+        unless_gone(self.context.runtime.remove_container(&id).await)
     }
 }
