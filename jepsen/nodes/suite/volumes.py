@@ -106,3 +106,21 @@ def a_local_volume(space):
     space.create("persistentvolumeclaims", "data", spec={**CLAIM, "storageClassName": space.name})
     data_outlives_a_pod(space)
     expect(on("n2", f"cat {folder}/f"), "kept")
+
+
+@case()
+def removing_a_sub_path_leaves_the_files_and_mounts_of_the_host(space):
+    folder = f"/run/{space.name}"
+    pod = space.pod(using(IDLE, subPath="a/b"), nodeName="n1", volumes=volume(hostPath={"path": folder, "type": "DirectoryOrCreate"})).ready()
+    on("n1", f"cd {folder}/a/b; echo kept >f; mkdir m; mount -t tmpfs m m; echo mounted >m/f")
+    pod.delete()
+    expect(on("n1", f"cd {folder}/a/b; cat f m/f; umount m"), "kept\nmounted")
+
+
+@case(INIT)
+def a_database_without_root_keeps_its_private_files(space):
+    space.create("persistentvolumeclaims", "data", spec=CLAIM)
+    for script in "mkdir -m 700 /v/db", "true":
+        main = using(f"{script}; stat -c %A:%u:%g /v/db")
+        expect(space.output(main, volumes=CLAIMED, securityContext={"runAsUser": 7, "fsGroup": 9}), like("^drwx--.---:7:9"))
+        space.pods[-1].delete()
