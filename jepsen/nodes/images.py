@@ -98,8 +98,8 @@ def busybox_layer():
 
 
 def tools_layer():
-    # Debian's busybox prefers its applets to programs of the same name, so sh and timeout must not be its own.
-    layer = Layer().program("/bin/bash", "bash").link("/bin/sh", "bash").program("/usr/bin/nc", "nc.openbsd")
+    # Debian's busybox prefers its applets to programs of the same name, so timeout must not be its own.
+    layer = Layer().program("/usr/bin/nc", "nc.openbsd")
     for name in "curl", "dig", "getent", "nslookup", "ss", "timeout":
         layer.program(f"/usr/bin/{name}", name)
     return layer.store()
@@ -120,7 +120,10 @@ def agnhost_layer(peers):
 
 
 def conformance_images(base, peers):
-    tools = [base, tools_layer()]
+    # The shell of Debian's busybox drops variables with names like `data-1`, which two tests look for.
+    shell = [base, Layer().program("/bin/bash", "bash").link("/bin/sh", "bash").store()]
+    image("busybox:1.37.0-1", shell, Cmd=["sh"])
+    tools = [*shell, tools_layer()]
     agnhost = [*tools, agnhost_layer(peers)]
     image("glibc-dns-testing:2.0.0", tools, Cmd=["bash"])
     image("agnhost:2.55 agnhost:2.63.0", agnhost, Entrypoint=["/agnhost"], Cmd=["pause"])
@@ -139,7 +142,7 @@ def conformance_images(base, peers):
 def main():
     OUT.mkdir(parents=True, exist_ok=True)
     base = busybox_layer()
-    image("busybox:latest busybox:1 busybox:2 busybox:1.37.0-1 confidential:1", [base], Cmd=["sh"])
+    image("busybox:latest busybox:1 busybox:2 confidential:1", [base], Cmd=["sh"])
     image("nonroot:1.5", [base], Cmd=["sh"], User="1234")
     image("pause:latest pause:3.10.2", [base], Entrypoint=["/pause"], User="65535:65535")
     if len(sys.argv) > 2:

@@ -32,6 +32,7 @@ END
 make_keys() {
   mkdir "$pki"
   certificate ca /CN=lab
+  certificate proxy /CN=front-proxy
   leaf server /CN=server -addext subjectAltName=IP:192.0.2.11,IP:10.96.0.1,DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local
   openssl genrsa -out "$pki/sa.key" 2048
   openssl pkey -in "$pki/sa.key" -pubout -out "$pki/sa.pub"
@@ -44,7 +45,10 @@ start_control_plane() {
     --authorization-mode Node,RBAC --allow-privileged=true
     --service-account-key-file "$pki/sa.pub" --service-account-signing-key-file "$pki/sa.key"
     --service-account-issuer https://kubernetes.default.svc.cluster.local --kubelet-preferred-address-types InternalIP
-    --kubelet-client-certificate "$pki/admin.crt" --kubelet-client-key "$pki/admin.key")
+    --kubelet-client-certificate "$pki/admin.crt" --kubelet-client-key "$pki/admin.key"
+    --proxy-client-cert-file "$pki/proxy.crt" --proxy-client-key-file "$pki/proxy.key" --requestheader-client-ca-file "$pki/proxy.crt"
+    --requestheader-username-headers X-Remote-User --requestheader-group-headers X-Remote-Group
+    --requestheader-extra-headers-prefix X-Remote-Extra-)
   if [ "${SERVER:-}" = upstream ]; then
     lab start n1 etcd "$PEERS/etcd" --data-dir /var/lib/etcd --log-level error
     lab start n1 server "$PEERS/kube-apiserver" --etcd-servers http://127.0.0.1:2379 --enable-admission-plugins NodeRestriction "${flags[@]}"
@@ -95,7 +99,7 @@ start_agents() { # start_agents MACHINE
     lab start "$1" proxy "$kstore" proxy "${admin[@]}"
   fi
   lab start "$1" pod-network "$kstore" pod-network "${admin[@]}"
-  lab start "$1" dns "$kstore" dns "${admin[@]}"
+  lab start "$1" dns "$kstore" dns "${admin[@]}" --allow-from 192.0.2.0/24,10.244.0.0/16
 }
 
 make_keys
