@@ -66,6 +66,7 @@ impl NodeManager {
             let mut node = self.node_stats().await;
             let mut shortage = monitor.observe(&self.options, &node, origin.elapsed());
             if self.pressure.send_replace(monitor.pressure()) != monitor.pressure() {
+                warn!(pressure = ?monitor.pressure(), ?shortage, "the node's pressure has changed");
                 self.report_now();
             }
             if let Some(Shortage { signal, .. }) = shortage {
@@ -96,6 +97,8 @@ impl NodeManager {
         let pods = kubelet.active_pods();
         let mut stats = self.pod_stats(BTreeMap::new()).await?;
         if shortage.signal.pressure() == Pressure::Disk {
+            // By old figures, the pod that has just filled the disk would look innocent.
+            self.stats.forget_volumes().await;
             stats = self.with_disk_and_network(stats).await;
         }
         let Some((pod, message)) = victims::choose(shortage, &pods, node, &stats) else {

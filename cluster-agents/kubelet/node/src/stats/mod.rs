@@ -125,6 +125,12 @@ pub(crate) struct StatsCache {
     volumes: Mutex<BTreeMap<String, MeasuredVolumes>>,
 }
 
+impl StatsCache {
+    pub(crate) async fn forget_volumes(&self) {
+        self.volumes.lock().await.clear();
+    }
+}
+
 /// The body of a response.
 type Page = BoxFuture<'static, Result<String, String>>;
 
