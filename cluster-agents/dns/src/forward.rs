@@ -18,9 +18,12 @@ use tracing::debug;
 use crate::cache::{Cache, is_conclusive};
 use crate::sockets::{DATAGRAM_MOST, any_address_like, read_frame, write_frame};
 
-/// Queries that may wait for an answer, of all clients and of one; further ones fail at once.
+/// Queries that may wait for an answer. A client may have as many as there are free places; further ones fail at once.
 const PENDING_MOST: usize = 256;
-const PENDING_MOST_PER_CLIENT: usize = 128;
+
+/// Places beyond those, for clients that have fewer than [`MODEST`] queries waiting.
+const RESERVE: usize = 256;
+const MODEST: usize = 4;
 
 /// How long one server has before the next is asked. Clients usually wait five seconds in all.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -86,7 +89,8 @@ impl Forwarder {
     fn admit(&self, client: IpAddr) -> Option<Permit<'_>> {
         let pending = &mut self.state().pending;
         let of_client = pending.iter().filter(|other| **other == client).count();
-        if pending.len() >= PENDING_MOST || of_client >= PENDING_MOST_PER_CLIENT {
+        let places = if of_client < MODEST { PENDING_MOST + RESERVE } else { PENDING_MOST };
+        if pending.len() + of_client >= places {
             return None;
         }
         pending.push(client);
@@ -139,10 +143,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_client_cannot_take_all_places() {
-        let (forwarder, greedy) = (Forwarder::default(), IpAddr::from([10, 0, 0, 1]));
-        let permits = Vec::from_iter(std::iter::from_fn(|| forwarder.admit(greedy)));
-        assert!(forwarder.admit([10, 0, 0, 2].into()).is_some());
+    fn greedy_clients_cannot_take_all_places() {
+        let forwarder = &Forwarder::default();
+        let greedy = |host| std::iter::from_fn(move || forwarder.admit([10, 0, 0, host].into()));
+        let permits = Vec::from_iter((0..50).flat_map(greedy));
+        assert!(forwarder.admit([10, 0, 1, 1].into()).is_some());
         drop(permits);
         assert!(forwarder.state().pending.is_empty());
     }

@@ -57,6 +57,14 @@ def case_egress_to_blocks_with_holes_and_to_named_ports(v):
     eventually(lambda: [a1.call(host.ips[v], port) != DROPPED for host, port in targets], [True, True, False, False])
 
 
+def case_a_huge_policy_holds_nothing_up():
+    def block(number):
+        net = f"11.{number // 256}.{number % 256}"
+        return {"ipBlock": {"cidr": f"{net}.0/24", "except": [f"{net}.1/32", f"{net}.9/32"]}}
+    isolate("a1", "Ingress", {"from": [named("a2"), *map(block, range(1900))]}, {"from": [named("b1"), *map(block, range(8000))]})
+    eventually(lambda: admitted(a1.ips[4], 8080), "a1 a2")
+
+
 def case_both_ends_must_allow_and_a_service_is_no_way_around():
     service = Service(4, a1)
     isolate("a1", "Ingress", {"from": [named("b1"), named("a2")]})

@@ -21,11 +21,17 @@ pub(super) fn items(plan: &Plan) -> Vec<Item> {
     let ip = Family::of(plan.address);
     if let Some(peers) = ip.ranges(&Vec::from_iter(plan.tunnel_peers().map(Cidr::host))) {
         let vxlan = format!("udp dport {VXLAN_PORT}");
-        input.push(format!("{vxlan} iifname != \"{BRIDGE}\" {ip} saddr {peers} accept"));
+        let between_nodes = format!("{ip} saddr {peers} {ip} daddr {}", plan.address);
+        input.push(format!("{vxlan} iifname != \"{BRIDGE}\" {between_nodes} accept"));
         input.push(format!("{vxlan} drop"));
         // Masquerading would give these packets the address of this node.
         forward.push(format!("{vxlan} {ip} daddr {peers} drop"));
     }
+    // For host ports `portmap` sets `route_localnet`, which would open the node's loopback ports (CVE-2020-8558).
+    input.push("ct status dnat accept".to_owned());
+    input.push(
+        "iifname != \"lo\" ip daddr 127.0.0.0/8 ct state invalid,new,untracked drop".to_owned(),
+    );
     vec![
         Item::hooked("nat-postrouting", "nat hook postrouting priority 110", leaving),
         Item::hooked("filter-forward", "filter hook forward priority -5", forward),

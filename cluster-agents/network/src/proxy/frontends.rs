@@ -15,6 +15,9 @@ use crate::netfilter::{Family, Protocol};
 /// The most that frontends × endpoints of one Service may be; further frontends are left out, with a warning.
 const ENTRIES_MOST: usize = 200_000;
 
+/// About how many sets one Service may have for affinity or source ranges: the time to load sets grows quadratically.
+const SETS_MOST: usize = 1000;
+
 const DEFAULT_AFFINITY_SECONDS: i32 = 10_800;
 
 /// What clients connect to.
@@ -39,6 +42,13 @@ pub(super) enum TrafficPolicy {
     Local,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Affinity {
+    pub(super) seconds: i32,
+    /// Each endpoint of each port needs a set; further endpoints get no connections.
+    pub(super) endpoints_most: usize,
+}
+
 /// What becomes of connections to a frontend.
 #[derive(Debug)]
 pub(super) struct Route {
@@ -48,7 +58,7 @@ pub(super) struct Route {
     /// The port of the cluster IP, which all frontends of a Service port have in common.
     pub(super) service_port: u16,
     pub(super) policy: TrafficPolicy,
-    pub(super) affinity_seconds: Option<i32>,
+    pub(super) affinity: Option<Affinity>,
     /// The clients that may connect, if not all.
     pub(super) sources: Option<Vec<Cidr>>,
     pub(super) endpoints: Arc<Endpoints>,
@@ -68,8 +78,9 @@ pub(super) fn routes(view: &ServiceView<'_>, node: &NodeInfo) -> Vec<Route> {
 
 fn entries_per_frontend(view: &ServiceView<'_>) -> usize {
     let endpoints = view.slices.iter().filter_map(|slice| slice.endpoints.as_ref()).map(Vec::len);
-    1 + endpoints.sum::<usize>()
-        + view.spec.load_balancer_source_ranges.as_ref().map_or(0, Vec::len)
+    let ranges = view.spec.load_balancer_source_ranges.as_ref().map_or(0, Vec::len);
+    let has_own_set = ranges > 0 || affinity(view.spec).is_some();
+    endpoints.sum::<usize>() + ranges + if has_own_set { ENTRIES_MOST / SETS_MOST } else { 1 }
 }
 
 fn routes_of_port(
@@ -97,7 +108,7 @@ fn routes_of_port(
         service: view.service.key(),
         service_port,
         policy: traffic_policy(view.spec, kind),
-        affinity_seconds: affinity_seconds(view.spec),
+        affinity: affinity(view.spec),
         sources: match kind {
             Kind::LoadBalancer => allowed_sources(view.spec, node, address.ip()),
             _ => None,
@@ -149,11 +160,13 @@ fn traffic_policy(spec: &ServiceSpec, kind: Kind) -> TrafficPolicy {
     if field.as_deref() == Some("Local") { TrafficPolicy::Local } else { TrafficPolicy::Cluster }
 }
 
-fn affinity_seconds(spec: &ServiceSpec) -> Option<i32> {
+fn affinity(spec: &ServiceSpec) -> Option<Affinity> {
     let config = spec.session_affinity_config.as_ref();
     let seconds = config.and_then(|config| config.client_ip.as_ref()?.timeout_seconds);
-    (spec.session_affinity.as_deref() == Some("ClientIP"))
-        .then(|| seconds.unwrap_or(DEFAULT_AFFINITY_SECONDS).max(1))
+    (spec.session_affinity.as_deref() == Some("ClientIP")).then(|| Affinity {
+        seconds: seconds.unwrap_or(DEFAULT_AFFINITY_SECONDS).max(1),
+        endpoints_most: SETS_MOST.div_ceil(spec.ports.as_ref().map_or(0, Vec::len).max(1)),
+    })
 }
 
 /// As upstream, a family for which no range is listed is open to all.

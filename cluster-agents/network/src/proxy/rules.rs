@@ -16,16 +16,13 @@ use std::net::SocketAddr;
 
 use kstore_kubernetes_types::cidr::Cidr;
 
-use super::frontends::{Frontend, Kind, Route, TrafficPolicy};
+use super::frontends::{Affinity, Frontend, Kind, Route, TrafficPolicy};
 use crate::netfilter::{Family, Item, identifier};
 
 /// `nft` reads and translates ports only behind a match of protocols that have some.
 const HAS_PORTS: &str = "meta l4proto { tcp, udp, sctp }";
 
 const MASQUERADE: &str = "masquerade fully-random";
-
-/// The endpoints that a frontend with affinity uses, since each needs a set; further ones get no connections.
-const AFFINE_ENDPOINTS_MOST: usize = 1000;
 
 /// What the fixed part of the table depends on.
 #[derive(Debug, Default)]
@@ -188,8 +185,8 @@ impl RouteItems<'_> {
             return self.element(map, format!("{} : drop", self.key));
         }
         let mut chain = self.random_chain(map, endpoints);
-        if let Some(seconds) = self.route.affinity_seconds {
-            let mut rules = self.affinity_rules(endpoints, seconds);
+        if let Some(affinity) = self.route.affinity {
+            let mut rules = self.affinity_rules(endpoints, affinity);
             // Reached when the sets of clients are full.
             rules.push(format!("goto {chain}"));
             chain = self.affinity_name(&format!("{map}-{pool}-{}", self.ip));
@@ -216,9 +213,10 @@ impl RouteItems<'_> {
     }
 
     /// Each endpoint has a set of its clients, which the kernel fills. It outlasts changes of other endpoints.
-    fn affinity_rules(&mut self, endpoints: &[SocketAddr], seconds: i32) -> Vec<String> {
+    fn affinity_rules(&mut self, endpoints: &[SocketAddr], affinity: Affinity) -> Vec<String> {
+        let Affinity { seconds, endpoints_most } = affinity;
         let (ip, protocol) = (self.ip, self.route.frontend.protocol);
-        let count = endpoints.len().min(AFFINE_ENDPOINTS_MOST);
+        let count = endpoints.len().min(endpoints_most);
         let (mut known_clients, mut new_clients) = (Vec::new(), Vec::new());
         for (slot, endpoint) in endpoints[..count].iter().enumerate() {
             let set = self.affinity_name(&endpoint.to_string());

@@ -6,6 +6,7 @@
 //! Invariant: while a pod of this node is isolated, addresses on the bridge that no pod has reported are isolated too.
 //! So a pod is never open between its start and the report of its address.
 
+mod budget;
 mod matching;
 mod objects;
 mod rules;
@@ -23,7 +24,7 @@ use tracing::warn;
 
 use crate::cluster::{Mirror, OwnNode};
 use crate::netfilter::{Ruleset, Table};
-use crate::repair_timer;
+use crate::{REPAIR_PERIOD, repair_timer};
 use matching::Cluster;
 use objects::{NetworkPolicy, PodInfo};
 
@@ -81,7 +82,11 @@ impl Enforcer {
             rest: Duration::ZERO,
         };
         enforcer.update().await;
-        enforcer.table.commit(&mut enforcer.rules).await?;
+        while let Err(error) = enforcer.table.commit(&mut enforcer.rules).await {
+            warn!(error, "NetworkPolicies cannot be enforced; the pod network waits");
+            sleep(REPAIR_PERIOD).await;
+            enforcer.update().await;
+        }
         Ok(enforcer)
     }
 

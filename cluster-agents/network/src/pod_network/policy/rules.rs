@@ -15,18 +15,12 @@ use kstore_agent_machinery::objects::labels::select;
 use kstore_agent_machinery::world::kinds::Key;
 use tracing::warn;
 
+use super::budget::Budget;
 use super::matching::{Block, Cluster, within};
 use super::objects::{NetworkPolicy, Peer, PodInfo, Port, Rule};
 use crate::cluster::node_dns;
 use crate::netfilter::{Family, Item, identifier};
 use crate::pod_network::BRIDGE;
-
-/// Rules, selectors and named ports of a policy in one direction, each of which may cost a look at all pods. Further
-/// rules allow nothing, with a warning.
-const TERMS_MOST: usize = 1000;
-
-/// Elements of a policy in one direction, after which the same happens.
-const ITEMS_MOST: usize = 200_000;
 
 const ESTABLISHED: &str = "ct state established,related accept";
 
@@ -88,18 +82,26 @@ struct Builder<'a> {
 impl Builder<'_> {
     fn build(mut self) -> Vec<Item> {
         let direction = self.direction;
-        let mut chains: BTreeMap<&Key, String> = BTreeMap::new();
+        let mut chains: BTreeMap<&Key, Option<String>> = BTreeMap::new();
+        let mut budgets: BTreeMap<&str, Budget> = BTreeMap::new();
         // If two pods report one address, the younger has it.
         let mut jumps_by_address = BTreeMap::new();
         for (key, pod) in self.local {
-            let mut jumps = Vec::new();
+            let budget = budgets.entry(&key.namespace).or_default();
+            let mut jumps: Option<Vec<String>> = None;
             for (key, policy) in within(self.cluster.policies, &key.namespace) {
                 if direction.isolates(policy, pod) {
-                    let chain = chains.entry(key).or_insert_with(|| self.policy_chain(key, policy));
-                    jumps.push(format!("jump {chain}"));
+                    let chain =
+                        chains.entry(key).or_insert_with(|| self.policy_chain(key, policy, budget));
+                    jumps
+                        .get_or_insert_default()
+                        .extend(chain.iter().map(|chain| format!("jump {chain}")));
                 }
             }
             jumps_by_address.extend(pod.ips.iter().map(|ip| (*ip, jumps.clone())));
+        }
+        for (namespace, _) in budgets.iter().filter(|(_, budget)| budget.is_exceeded()) {
+            warn!(namespace, "the NetworkPolicies are too large; their last rules allow nothing");
         }
         if !chains.is_empty() {
             self.base_chains();
@@ -142,36 +144,42 @@ impl Builder<'_> {
         }
     }
 
-    fn pod(&mut self, address: IpAddr, mut jumps: Vec<String>) {
+    /// `jumps` is `None` for a pod that is not isolated.
+    fn pod(&mut self, address: IpAddr, jumps: Option<Vec<String>>) {
         let (name, (_, peer), ip) =
             (self.direction.name(), self.direction.fields(), Family::of(address));
-        let verdict = if jumps.is_empty() {
-            "accept".to_owned()
-        } else {
+        let verdict = if let Some(mut jumps) = jumps {
             let chain = identifier(&format!("{name}-pod/{address}"));
             // A pod always reaches itself, through a Service too.
             jumps.extend([format!("{ip} {peer} {address} accept"), "drop".to_owned()]);
             self.items.push(Item::chain(&chain, jumps));
             format!("goto {chain}")
+        } else {
+            "accept".to_owned()
         };
         self.items.push(Item::element(&format!("{name}-{ip}"), format!("{address} : {verdict}")));
     }
 
-    /// Returns the name of the chain that accepts what a policy allows.
-    fn policy_chain(&mut self, key: &Key, policy: &NetworkPolicy) -> String {
+    /// Returns the name of the chain that accepts what a policy allows, unless that is nothing.
+    fn policy_chain(
+        &mut self,
+        key: &Key,
+        policy: &NetworkPolicy,
+        budget: &mut Budget,
+    ) -> Option<String> {
         let uid = identifier(policy.metadata.uid.as_deref().unwrap_or_default());
         let chain = format!("{}/{}/{uid:.36}", self.direction.name(), identifier(&key.to_string()));
-        let (mut lines, mut terms, items_before) = (Vec::new(), 0, self.items.len());
+        let mut lines = Vec::new();
         for (number, (rule, peers)) in self.direction.rules(policy).into_iter().enumerate() {
-            terms += 1 + peers.iter().filter(|peer| peer.ip_block.is_none()).count();
-            terms += rule.ports.iter().filter(|port| port.numbers().is_none()).count();
-            if terms > TERMS_MOST || self.items.len() - items_before > ITEMS_MOST {
-                warn!(policy = %key, rule = number, "the policy is too large; rules from this one on allow nothing");
+            budget.charge_rule(rule, peers);
+            if budget.is_exceeded() {
                 break;
             }
+            let items_before = self.items.len();
             let name = format!("{chain}/{number}");
             let verdict = self.ports_verdict(&name, &rule.ports);
             let matches = self.peer_matches(&name, peers, &key.namespace);
+            budget.charge_elements(self.items.len() - items_before);
             lines.extend(matches.iter().map(|peer| format!("{peer} {verdict}")));
             if self.direction == Direction::Egress {
                 let to_dns = |protocol| {
@@ -182,8 +190,11 @@ impl Builder<'_> {
                 );
             }
         }
+        if lines.is_empty() {
+            return None;
+        }
         self.items.push(Item::chain(&chain, lines));
-        chain
+        Some(chain)
     }
 
     /// Matches of which a packet has to meet one.
@@ -192,14 +203,7 @@ impl Builder<'_> {
             return vec![String::new()];
         }
         let (_, field) = self.direction.fields();
-        let mut matches = Vec::new();
-        for Block { range, except } in
-            peers.iter().filter_map(|peer| Block::parse(peer.ip_block.as_ref()?))
-        {
-            let ip = Family::of(range.first());
-            let holes = ip.ranges(&except).map(|holes| format!(" {ip} {field} != {holes}"));
-            matches.push(format!("{ip} {field} {range}{}", holes.unwrap_or_default()));
-        }
+        let mut matches = block_matches(peers, field);
         let mut addresses = BTreeSet::<IpAddr>::new();
         for peer in peers {
             addresses.extend(self.cluster.pods_of(peer, home).iter().flat_map(|pod| &pod.ips));
@@ -273,4 +277,22 @@ impl Builder<'_> {
         self.items.extend(entries.into_iter().map(|entry| Item::element(name, entry)));
         true
     }
+}
+
+/// A match for each block with exceptions, and one for all other blocks of a family.
+fn block_matches(peers: &[Peer], field: &str) -> Vec<String> {
+    let (mut matches, mut whole) = (Vec::new(), Vec::new());
+    for block in peers.iter().filter_map(|peer| Block::parse(peer.ip_block.as_ref()?)) {
+        let ip = Family::of(block.range.first());
+        match ip.ranges(&block.except) {
+            Some(holes) => {
+                matches.push(format!("{ip} {field} {} {ip} {field} != {holes}", block.range))
+            }
+            None => whole.push(block.range),
+        }
+    }
+    for ip in Family::BOTH {
+        matches.extend(ip.ranges(&whole).map(|ranges| format!("{ip} {field} {ranges}")));
+    }
+    matches
 }

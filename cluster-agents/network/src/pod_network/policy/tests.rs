@@ -96,3 +96,16 @@ fn the_dns_server_of_the_node_passes_for_a_pod_in_kube_system() {
     assert!(allows("kube-system", json!(53)) && allows("kube-system", json!("dns")));
     assert!(!allows("kube-system", json!(54)) && !allows("blog", json!(53)));
 }
+
+#[test]
+fn a_rule_that_would_stall_nft_allows_nothing() {
+    let block = json!({"ipBlock": {"cidr": "10.0.0.0/8", "except": ["10.1.0.0/16"]}});
+    for rule in
+        [json!({"from": vec![block; 2000]}), json!({"ports": vec![json!({"port": 1}); 2000]})]
+    {
+        assert_eq!(
+            script("database", "Ingress", json!([rule])),
+            script("database", "Ingress", json!([]))
+        );
+    }
+}
