@@ -60,6 +60,7 @@ impl User {
     /// Whether the cluster stands still if they are not heard: nodes, the control plane, administrators.
     pub(crate) fn runs_cluster(&self) -> bool {
         self.is_in(MASTERS)
+            || self.is_in("kubeadm:cluster-admins")
             || self.is_in("system:nodes")
             || self.name.starts_with("system:kube-")
             || self.name.starts_with("system:serviceaccount:kube-system:")

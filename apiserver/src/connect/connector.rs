@@ -4,15 +4,12 @@ use std::sync::Arc;
 
 use kstore_host::process::most_connections;
 use kstore_objects::object::{self, Object, objects};
-use kstore_objects::status::Status;
 use kstore_pki::Pair;
 use rustls::ClientConfig;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::permits::Permits;
 use super::{bad_request, failure};
-use crate::auth::User;
 use crate::auth::lookup::Answer;
-use crate::outbound::relay::KEPT_BACK;
 use crate::outbound::{Endpoint, Trust};
 
 /// The order that kubeadm sets: host names of nodes seldom resolve.
@@ -43,7 +40,7 @@ pub(crate) struct Connector {
     pub(super) unverified_kubelet_tls: Arc<ClientConfig>,
     /// For pods: verifies nothing, and presents no certificate.
     pub(super) anonymous_tls: Arc<ClientConfig>,
-    connections: Arc<Semaphore>,
+    pub(super) permits: Permits,
 }
 
 impl Connector {
@@ -63,19 +60,8 @@ impl Connector {
             unverified_kubelet_tls: tls(Trust::Anybody, client.as_ref())?,
             anonymous_tls: tls(Trust::Anybody, None)?,
             // A session has two sockets, and the listener no longer counts the client's.
-            connections: Arc::new(Semaphore::new(
-                (most_connections() / 4).clamp(2 * KEPT_BACK, 5000),
-            )),
+            permits: Permits::new(most_connections() / 4),
         })
-    }
-
-    /// The permit for one connection; the last ones are for those who run the cluster.
-    pub(super) fn permit(&self, user: &User) -> Answer<OwnedSemaphorePermit> {
-        let has_room = self.connections.available_permits() > KEPT_BACK || user.runs_cluster();
-        let permit = Arc::clone(&self.connections).try_acquire_owned().ok().filter(|_| has_room);
-        Ok(permit.ok_or_else(|| {
-            Status::too_many_requests("Too many requests, please try again later.", 1)
-        })?)
     }
 
     /// Host and port of a node's kubelet.

@@ -4,9 +4,9 @@
 
 use std::mem::take;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::response::Response;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, LOCATION};
 
 /// Attributes whose values are URLs.
@@ -30,6 +30,9 @@ const URL_ATTRIBUTES: [&str; 15] = [
 
 /// A longer tag passes as it is.
 const TAG_BYTES: usize = 8 << 10;
+
+/// How much is rewritten at a time: a page of nothing but links grows fortyfold.
+const PIECE_BYTES: usize = 2 << 10;
 
 /// Where a backend is served.
 pub(super) struct Links {
@@ -59,7 +62,10 @@ impl Links {
         headers.remove(CONTENT_LENGTH);
         let mut page = Page::new(self);
         response.map(|body| {
-            let chunks = body.into_data_stream().map(Some).chain(stream::iter([None]));
+            let pieces = body
+                .into_data_stream()
+                .map_ok(|chunk| stream::iter(pieces(chunk).map(Ok::<_, axum::Error>)));
+            let chunks = pieces.try_flatten().map(Some).chain(stream::iter([None]));
             Body::from_stream(chunks.map(move |chunk| match chunk {
                 Some(chunk) => chunk.map(|bytes| page.rewrite(&bytes)),
                 None => Ok(take(&mut page.tag)),
@@ -96,6 +102,12 @@ impl Links {
         }
         tag + rest
     }
+}
+
+fn pieces(mut chunk: Bytes) -> impl Iterator<Item = Bytes> {
+    std::iter::from_fn(move || {
+        (!chunk.is_empty()).then(|| chunk.split_to(chunk.len().min(PIECE_BYTES)))
+    })
 }
 
 /// An HTML page on its way.

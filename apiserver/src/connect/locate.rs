@@ -14,6 +14,9 @@ use crate::auth::lookup::{Answer, Lookup, core};
 /// How many endpoints of a service are checked for one request; after that it has none.
 const CANDIDATES: usize = 100;
 
+/// The longest name of a service's port.
+const PORT_NAME_BYTES: usize = 63;
+
 /// The name in a proxy's path: `name`, `name:port` or `scheme:name:port`.
 #[derive(Debug)]
 pub(super) struct ProxyName<'a> {
@@ -31,7 +34,13 @@ impl<'a> ProxyName<'a> {
             [scheme @ ("" | "http" | "https"), name, port] => (scheme, name, port),
             _ => return None,
         };
-        (!name.is_empty()).then_some(Self { whole, is_https: scheme == "https", name, port })
+        // The name is repeated in each link of a page, so it must not be padded with zeros.
+        (!name.is_empty() && port.len() <= PORT_NAME_BYTES).then_some(Self {
+            whole,
+            is_https: scheme == "https",
+            name,
+            port,
+        })
     }
 
     pub(super) fn port_number(&self) -> Answer<Option<u16>> {
@@ -171,6 +180,11 @@ mod tests {
         assert_eq!(find("https:web:http").await.unwrap().1, 8080);
         assert_eq!(find("web").await.unwrap_err().code, 503);
         assert_eq!(find("web:81").await.unwrap_err().code, 503);
+    }
+
+    #[test]
+    fn a_port_cannot_be_padded_to_blow_up_rewritten_pages() {
+        assert!(ProxyName::parse(&format!("web:{:0>3500}", 80)).is_none());
     }
 
     #[test]

@@ -36,7 +36,7 @@ impl Connect<'_> {
         let chunks = text.into_data_stream().scan((), |(), chunk| std::future::ready(chunk.ok()));
         let switched = stream_over_websocket(self.request, chunks.boxed())
             .ok_or_else(|| bad_request("the requested WebSocket protocols are not supported"))?;
-        Ok(switched.start(self.server.connector.permit(self.user)?))
+        Ok(switched.start(self.permit()?))
     }
 
     /// `None` if the pod has no node yet.
@@ -60,7 +60,7 @@ impl Connect<'_> {
             true => &connector.unverified_kubelet_tls,
             false => &connector.kubelet_tls,
         };
-        let permit = connector.permit(self.user)?;
+        let permit = self.permit()?;
         let kubelet = connector.kubelet(&node, tls).await?;
         let target = format!("/containerLogs/{namespace}/{name}/{container}{query}");
         let request = Request::get(&target).body(Body::empty()).map_err(bad_request)?;

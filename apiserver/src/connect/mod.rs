@@ -12,6 +12,7 @@ mod connector;
 mod links;
 mod locate;
 mod logs;
+mod permits;
 mod proxy;
 mod streams;
 
@@ -53,6 +54,13 @@ impl Connect<'_> {
             "proxy" => self.proxy(body).await,
             _ => self.stream().await,
         }
+    }
+
+    fn permit(&self) -> Answer<permits::Permit> {
+        let permit = self.server.connector.permits.take(self.user, &self.info.namespace);
+        Ok(permit.ok_or_else(|| {
+            Status::too_many_requests("Too many requests, please try again later.", 1)
+        })?)
     }
 
     fn call(&self) -> Call<'_> {

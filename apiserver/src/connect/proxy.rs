@@ -19,7 +19,7 @@ use crate::outbound::{Endpoint, relay};
 impl Connect<'_> {
     pub(super) async fn proxy(&self, body: Body) -> Answer<Response> {
         let options = self.admitted(self.proxy_options()).await?;
-        let permit = self.server.connector.permit(self.user)?;
+        let permit = self.permit()?;
         let backend = self.backend().await?;
         let (method, bridge) = (&self.request.method, Bridge::of(self.request));
         let query = self.request.uri.query().map(|it| format!("?{it}")).unwrap_or_default();

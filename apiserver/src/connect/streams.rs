@@ -37,7 +37,7 @@ impl Connect<'_> {
             }
             node => existing(registry, "nodes", "", node).await?,
         };
-        let permit = connector.permit(self.user)?;
+        let permit = self.permit()?;
         let kubelet = connector.kubelet(&node, &connector.kubelet_tls).await?;
 
         let bridge =

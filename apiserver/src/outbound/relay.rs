@@ -9,7 +9,6 @@ use http::{HeaderMap, HeaderName};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use kstore_streams::{Bridge, handshake};
-use tokio::sync::OwnedSemaphorePermit;
 
 use crate::auth::front_proxy::RequestHeaders;
 
@@ -51,7 +50,7 @@ pub(crate) fn request_headers(
 pub(crate) fn response(
     response: Response<Incoming>,
     bridge: Option<Bridge<'_>>,
-    permit: OwnedSemaphorePermit,
+    permit: impl Send + 'static,
 ) -> Result<Response, String> {
     match (response.status().as_u16(), bridge) {
         (..400, Some(bridge)) => Ok(bridge.join(response)?.start(permit)),
@@ -67,7 +66,7 @@ pub(crate) fn response(
 }
 
 /// A body that owns a permit until it is dropped.
-pub(crate) fn holding(body: Incoming, permit: OwnedSemaphorePermit) -> Body {
+pub(crate) fn holding(body: Incoming, permit: impl Send + 'static) -> Body {
     Body::new(body.map_err(move |error| {
         let _held = &permit;
         error

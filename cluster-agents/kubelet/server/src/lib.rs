@@ -13,6 +13,7 @@ mod listen;
 pub mod logs;
 mod options;
 mod pods;
+mod pool;
 mod reply;
 mod routes;
 mod streaming;

@@ -1,8 +1,7 @@
 //! Connections: the API's port with TLS, and the health port without.
 //!
-//! Invariant: one address, such as a pod's, cannot take all connections.
+//! Invariant: clients without a certificate, such as pods, cannot take the API server's connections.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -16,18 +15,16 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use kstore_pki::Certificate;
 use kstore_streams::Socket;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
+use crate::pool::Pool;
 use crate::reply::Refusal;
 use crate::{Server, ServerOptions, routes};
 
-/// With so many connections open, the next waits to be accepted.
-const CONNECTIONS: usize = 1024;
-
-/// With so many from one address, the next from there is closed.
-const CONNECTIONS_PER_ADDRESS: usize = 256;
+/// How many connections there may be with a verified client certificate, and how many others.
+const CERTIFIED: usize = 2048;
+const STRANGERS: usize = 256;
 
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
@@ -78,34 +75,46 @@ async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, String> {
 }
 
 async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, server: &Arc<Server>) {
-    let (mut tasks, mut peers) = (JoinSet::new(), BTreeMap::new());
+    let (mut strangers, mut certified) = (Pool::new(STRANGERS), Pool::new(CERTIFIED));
     loop {
         tokio::select! {
-            accepted = listener.accept(), if tasks.len() < CONNECTIONS => {
-                let Ok((socket, peer)) = accepted else {
-                    sleep(PAUSE).await;
-                    continue;
-                };
-                if peers.values().filter(|ip| **ip == peer.ip()).count() < CONNECTIONS_PER_ADDRESS {
-                    let task = tasks.spawn(connection(socket, tls.clone(), Arc::clone(server)));
-                    peers.insert(task.id(), peer.ip());
+            accepted = listener.accept() => match accepted {
+                Ok((socket, peer)) => {
+                    strangers.spawn(peer.ip(), stranger(socket, tls.clone(), Arc::clone(server)));
+                }
+                Err(_) => sleep(PAUSE).await,
+            },
+            Some(outcome) = strangers.next() => {
+                if let Some((peer, socket, port)) = outcome {
+                    let server = Arc::clone(server);
+                    certified.spawn(peer, async move { serve(socket, &port, &server).await });
                 }
             }
-            Some(ended) = tasks.join_next_with_id() => {
-                peers.remove(&ended.map_or_else(|panic| panic.id(), |(id, ())| id));
-            }
+            Some(()) = certified.next() => {}
         }
     }
 }
 
-async fn connection(socket: TcpStream, tls: Option<TlsAcceptor>, server: Arc<Server>) {
+/// Serves a new connection, or hands it back if its client shows a certificate.
+async fn stranger(
+    socket: TcpStream,
+    tls: Option<TlsAcceptor>,
+    server: Arc<Server>,
+) -> Option<(IpAddr, Box<dyn Socket>, Port)> {
+    let peer = socket.peer_addr().ok()?.ip();
     drop(socket.set_nodelay(true));
     rustix::net::sockopt::set_socket_keepalive(&socket, true).ok();
-    let Some(tls) = tls else { return serve(Box::new(socket), &Port::Health, &server).await };
-    let Ok(Ok(stream)) = timeout(HANDSHAKE, tls.accept(socket)).await else { return };
+    let Some(tls) = tls else {
+        serve(Box::new(socket), &Port::Health, &server).await;
+        return None;
+    };
+    let stream = Box::new(timeout(HANDSHAKE, tls.accept(socket)).await.ok()?.ok()?);
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    let certificate = chain.first().and_then(|leaf| Certificate::parse(leaf)).map(Box::new);
-    serve(Box::new(stream), &Port::Api(certificate), &server).await;
+    let Some(certificate) = chain.first().and_then(|leaf| Certificate::parse(leaf)) else {
+        serve(stream, &Port::Api(None), &server).await;
+        return None;
+    };
+    Some((peer, stream, Port::Api(Some(Box::new(certificate)))))
 }
 
 async fn serve(socket: Box<dyn Socket>, port: &Port, server: &Server) {
