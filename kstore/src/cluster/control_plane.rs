@@ -1,6 +1,5 @@
 //! A control plane: a member, an API server, scheduler and controllers under leader election, and a node.
 
-use std::future::pending;
 use std::net::{IpAddr, Ipv4Addr};
 
 use clap::{Args, value_parser};
@@ -81,6 +80,7 @@ impl ControlPlaneFlags {
     ) -> Result<(), String> {
         let (directory, url) = (&machine.directory, state.plane()?.api_url());
         certificates::renew_due(directory, state)?;
+        let expiry = certificates::first_expiry(directory);
         let admin = certificates::super_admin(directory, &url)?;
         let set_up = async {
             install_add_ons(&admin, &state.cluster.service_cidr).await;
@@ -96,7 +96,7 @@ impl ControlPlaneFlags {
             say(&format!(
                 "{news}This control plane serves on {url}. To use the cluster, type\n\n  export KUBECONFIG={kubeconfig}\n"
             ));
-            pending().await
+            match certificates::warn_before(expiry).await {}
         };
         let beside = async {
             let client = machine.connect(state)?;

@@ -56,9 +56,7 @@ pub(crate) fn entries() -> Vec<Entry> {
 }
 
 fn commands() -> Command {
-    Commands::command()
-        .disable_help_subcommand(true)
-        .mut_subcommands(|command| with_help(command, "kstore"))
+    Commands::command().mut_subcommands(|command| with_help(command, "kstore"))
 }
 
 /// Gives a command and those below it a help in the style of the other commands of kstore.
@@ -80,6 +78,7 @@ fn with_help(command: Command, above: &str) -> Command {
     ];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     command
+        .disable_help_subcommand(true)
         .override_help(parts.join("\n\n") + "\n")
         .mut_subcommands(|below| with_help(below, &name))
 }
