@@ -23,6 +23,9 @@ use crate::kubernetes::files::read_named;
 
 const ENDPOINTS: &str = "/api/v1/namespaces/default/endpoints/kubernetes";
 
+/// A learned server must prove this name. Its address is not enough: a kubelet may have a certificate for its own.
+const API_SERVER_NAME: &str = "kubernetes.default.svc";
+
 /// Together well below the 50 seconds after which a node counts as lost.
 const PROBE_PERIOD: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -34,7 +37,7 @@ const PROBE_PAUSE: Duration = Duration::from_millis(500);
 const SERVERS_MOST: usize = 16;
 
 pub(super) async fn run(router: Arc<Router>, file: Option<PathBuf>) {
-    let configured = router.current().config.server;
+    let configured = router.current().config;
     let mut known = recall(file.clone()).await;
     loop {
         if let Some(alive) = probe(&router.current().client).await {
@@ -43,15 +46,15 @@ pub(super) async fn run(router: Arc<Router>, file: Option<PathBuf>) {
                 known = servers;
                 remember(file.clone(), &known).await;
             }
-        } else if let Some(server) =
-            first_to_answer(&router, merged(vec![configured.clone()], &known)).await
+        } else if let Some(Config { server, server_name, .. }) =
+            first_to_answer(&router, &configured, &known).await
         {
             tracing::warn!(
                 from = router.current().config.server,
                 to = server,
                 "switching to another API server"
             );
-            router.reroute(|config| config.server = server);
+            router.reroute(|config| (config.server, config.server_name) = (server, server_name));
         }
         sleep(PROBE_PAUSE).await;
         let _elapsed = timeout(PROBE_PERIOD, router.failed.notified()).await;
@@ -77,13 +80,21 @@ fn urls(subset: &Value) -> impl Iterator<Item = String> {
 }
 
 /// Asks all servers but the current one at once.
-async fn first_to_answer(router: &Router, servers: Vec<String>) -> Option<String> {
+async fn first_to_answer(router: &Router, configured: &Config, known: &[String]) -> Option<Config> {
     let current = router.current().config;
+    let servers = merged(vec![configured.server.clone()], known);
     let mut probes = FuturesUnordered::new();
     for server in servers.into_iter().filter(|server| *server != current.server) {
-        let config = Config { server, ..current.clone() };
-        probes
-            .push(async move { probe(&(router.dial)(&config).ok()?).await.map(|_| config.server) });
+        let server_name = if server == configured.server {
+            configured.server_name.clone()
+        } else {
+            Some(API_SERVER_NAME.to_owned())
+        };
+        let config = Config { server, server_name, ..current.clone() };
+        probes.push(async move {
+            let client = (router.dial)(&config).ok()?;
+            probe(&client).await.map(|_| config)
+        });
     }
     loop {
         if let Some(server) = probes.next().await? {

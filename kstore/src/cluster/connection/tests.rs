@@ -47,6 +47,7 @@ impl Transport for Server {
 async fn connected() -> (Client, watch::Sender<Health>) {
     let (health, health_of_first) = watch::channel(Health::Answers(200));
     let dial = move |config: &Config| {
+        assert_eq!(config.server_name.is_some(), config.server == SECOND);
         let server =
             Server { url: config.server.clone(), health_of_first: health_of_first.clone() };
         Ok(Client::over(Arc::new(server)))
