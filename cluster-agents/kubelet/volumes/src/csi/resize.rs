@@ -21,15 +21,15 @@ const FAILED: &str = "NodeResizeError";
 impl Publication<'_> {
     /// Expands the volume if its claim waits for that. After a failure the pod goes on with the old size.
     pub(super) async fn resize(&self, binding: &Binding) {
-        let claim = action::value(&binding.claim);
-        let size = volumes::storage(
-            binding.claim.status.as_ref().and_then(|status| status.capacity.as_ref()),
-        );
-        if binding.terms().size <= size || !waits_for_node(&claim) {
+        if !is_due(binding, &binding.claim) {
             return;
         }
+        // Another pod of the node may have been first.
+        let _only_call = self.record.is_staged.lock().await;
+        let claim = self.set_up.node.fetch(self.set_up.pod.namespace(), binding.claim.name()).await;
+        let Some(claim) = claim.ok().filter(|claim| is_due(binding, claim)) else { return };
         let (node, name) = (self.set_up.node, binding.volume.name());
-        let (mood, reason, message) = match self.expand(binding, claim).await {
+        let (mood, reason, message) = match self.expand(binding, action::value(&claim)).await {
             Ok(()) => {
                 let message = format!("{OPERATION} succeeded for volume {name:?} {}", node.name);
                 (Mood::Normal, "FileSystemResizeSuccessful", message)
@@ -51,7 +51,6 @@ impl Publication<'_> {
             access: Some(self.access()),
             secrets: self.secrets(self.source.node_expand_secret_ref.as_ref()).await?,
         };
-        let _only_call = self.record.is_staged.lock().await;
         let begun = json!({"allocatedResourceStatuses": {"storage": "NodeResizeInProgress"}});
         let claim = self.patch_status(binding, &claim, begun).await?;
         let outcome = self.driver.expand(&request).await;
@@ -84,6 +83,11 @@ impl Publication<'_> {
             .parse()
             .map_err(|_| "the claim is not JSON".into())
     }
+}
+
+fn is_due(binding: &Binding, claim: &PersistentVolumeClaim) -> bool {
+    let size = volumes::storage(claim.status.as_ref().and_then(|status| status.capacity.as_ref()));
+    size < binding.terms().size && waits_for_node(&action::value(claim))
 }
 
 fn waits_for_node(claim: &Value) -> bool {

@@ -191,10 +191,11 @@ async fn a_mounted_volume_is_expanded_once() {
     let (machine, volumes, driver) = start().await;
     attach(&machine);
     volumes.set_up(&pod("p", claim())).await.unwrap();
+    volumes.set_up(&pod("q", claim())).await.unwrap();
     machine.api.bind(json!({"capacity": {"storage": "2Gi"}}));
     let status = json!({"allocatedResourceStatuses": {"storage": "NodeResizePending"}});
     machine.api.apply(CLAIM, json!({"status": status}));
     pass_seconds(200).await;
-    assert_eq!(driver.take_calls(), ["Stage", "Publish", "Expand"]);
+    assert_eq!(driver.take_calls(), ["Stage", "Publish", "Publish", "Expand"]);
     assert_eq!(machine.api.find(CLAIM).unwrap()["status"]["capacity"]["storage"], "2Gi");
 }
