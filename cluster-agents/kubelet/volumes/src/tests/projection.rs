@@ -108,5 +108,6 @@ async fn a_restart_keeps_good_files_and_mends_what_a_crash_has_left() {
     pass_seconds(0).await;
     fs::write(path.join("a"), "").unwrap();
     machine.start().set_up(&pod).await.unwrap();
+    pass_seconds(0).await;
     assert_eq!(read_to_string(path.join("a")).unwrap(), "1");
 }
