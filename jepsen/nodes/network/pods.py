@@ -52,6 +52,9 @@ def case_routes_come_and_go_with_nodes():
     def entries():
         return sorted(n1.run("ip route; ip -6 route; ip neigh show nud permanent; bridge fdb show dev kstore-vxlan").splitlines())
     before = entries()
+    api("POST", "/api/v1/nodes", {  # It claims a part of n2's range, and gets no route.
+        "metadata": {"name": "thief"}, "spec": {"podCIDR": "10.244.2.0/25", "podCIDRs": ["10.244.2.0/25"]},
+        "status": {"addresses": [{"type": "InternalIP", "address": "192.0.2.99"}]}})
     Node(4, FAR, agents=())
     eventually(lambda: len(entries()), len(before) + 5)
     api("DELETE", "/api/v1/nodes/n4")

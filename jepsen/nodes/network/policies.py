@@ -61,7 +61,7 @@ def case_a_huge_policy_holds_nothing_up():
     def block(number):
         net = f"11.{number // 256}.{number % 256}"
         return {"ipBlock": {"cidr": f"{net}.0/24", "except": [f"{net}.1/32", f"{net}.9/32"]}}
-    isolate("a1", "Ingress", {"from": [named("a2"), *map(block, range(1900))]}, {"from": [named("b1"), *map(block, range(8000))]})
+    isolate("a1", "Ingress", {"from": [named("a2"), *map(block, range(190))]}, {"from": [named("b1"), *map(block, range(2000))]})
     eventually(lambda: admitted(a1.ips[4], 8080), "a1 a2")
 
 

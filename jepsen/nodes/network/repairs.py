@@ -23,6 +23,14 @@ def case_nft_takes_the_oddest_objects():
     eventually(lambda: (a1.reaches(later.ip, 80), a1.call(b1.ips[4], 8080)), ({"a2"}, DROPPED))
 
 
+def case_an_external_ip_cannot_cut_off_the_api_server():
+    Service(4, externalIPs=[outside.ips[4]], ports=[{"port": 6443}])
+    later = Service(4, a2)
+    eventually(lambda: a1.reaches(later.ip, 80), {"a2"})
+    with n1.socket(outside.ips[4], "TCP") as client:
+        client.connect((outside.ips[4], 6443))
+
+
 def case_no_table_had_to_be_reloaded_so_far():
     assert not [line for log in DIR.glob("n?-*.log") for line in log.open() if "; loading" in line or "cannot sync" in line]
 

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use kstore_agent_machinery::objects::nodes::taints;
 use kstore_agent_machinery::world::kinds::Watched as _;
 use kstore_kubernetes_client::Client;
@@ -25,6 +26,7 @@ pub fn host_name() -> String {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeInfo {
     pub(crate) name: String,
+    pub(crate) created: Option<Timestamp>,
     /// Its addresses of type `InternalIP`, the primary one first.
     pub internal_ips: Vec<IpAddr>,
     pub(crate) external_ips: Vec<IpAddr>,
@@ -45,6 +47,7 @@ impl NodeInfo {
         };
         Some(Self {
             name: node.name().to_owned(),
+            created: node.metadata.creation_timestamp.as_ref().map(|time| time.0),
             internal_ips: Some(of_type("InternalIP")).filter(|ips| !ips.is_empty())?,
             external_ips: of_type("ExternalIP"),
             pod_cidrs: parse_valid(node.spec.as_ref().and_then(|spec| spec.pod_cidrs.as_deref())),

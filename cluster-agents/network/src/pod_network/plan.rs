@@ -45,9 +45,16 @@ impl Plan {
         options: &Options,
     ) -> Self {
         let mut paths = BTreeMap::new();
-        for peer in nodes {
+        // Where ranges overlap, the older node keeps its own.
+        let mut by_age = nodes.to_vec();
+        by_age.sort_by_key(|node| node.created);
+        for peer in by_age {
             for cidr in peer.pod_cidrs.iter().filter(|cidr| is_routable(**cidr, own, options)) {
-                paths.extend(path(peer, *cidr, uplink, options.backend).map(|path| (*cidr, path)));
+                if !overlaps(&paths, *cidr) {
+                    paths.extend(
+                        path(peer, *cidr, uplink, options.backend).map(|path| (*cidr, path)),
+                    );
+                }
             }
         }
         // Hollow nodes report the address of the machine that simulates them.
@@ -80,6 +87,12 @@ fn is_routable(cidr: Cidr, own: &NodeInfo, options: &Options) -> bool {
     (allowed.is_empty() || allowed.iter().any(|range| range.contains(cidr)))
         && own.pod_cidrs.iter().any(|own| own.first().is_ipv4() == cidr.first().is_ipv4())
         && !taken.any(|taken| taken.contains(cidr) || cidr.contains(taken))
+}
+
+/// The ranges in `paths` are disjoint, so only the two next to `cidr` can overlap it.
+fn overlaps(paths: &BTreeMap<Cidr, Path>, cidr: Cidr) -> bool {
+    paths.range(..cidr).next_back().is_some_and(|(before, _)| before.contains(cidr))
+        || paths.range(cidr..).next().is_some_and(|(after, _)| cidr.contains(*after))
 }
 
 fn path(peer: &NodeInfo, cidr: Cidr, uplink: &Uplink, backend: Backend) -> Option<Path> {

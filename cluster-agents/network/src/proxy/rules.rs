@@ -24,6 +24,9 @@ const HAS_PORTS: &str = "meta l4proto { tcp, udp, sctp }";
 
 const MASQUERADE: &str = "masquerade fully-random";
 
+/// The client and peer ports of the store, which runs beside each API server.
+const STORE_PORTS: [u16; 2] = [2379, 2380];
+
 /// What the fixed part of the table depends on.
 #[derive(Debug, Default)]
 pub(super) struct Networks {
@@ -60,7 +63,7 @@ pub(super) fn skeleton(networks: &Networks) -> Vec<Item> {
         for name in ["firewall", "external", "services"] {
             items.push(Item::map(&format!("{name}-{ip}"), format!("{frontend} : verdict")));
         }
-        for name in ["no-endpoints", "masquerade-all", "masquerade-node"] {
+        for name in ["control-plane", "no-endpoints", "masquerade-all", "masquerade-node"] {
             items.push(Item::set(&format!("{name}-{ip}"), frontend.clone()));
         }
         items.push(Item::set(&format!("cluster-ips-{ip}"), format!("type {address}")));
@@ -77,6 +80,11 @@ fn dispatch(ip: Family, map: &str) -> String {
     format!("{} vmap @{map}-{ip}", destination(ip))
 }
 
+/// A Service whose external IP took over the API server's address could never be deleted again.
+fn spare_control_plane(ip: Family) -> String {
+    format!("{} @control-plane-{ip} accept", destination(ip))
+}
+
 fn not_from_pod(ip: Family, networks: &Networks) -> Option<String> {
     ip.ranges(&networks.pods).map(|pods| format!("{ip} saddr != {pods}"))
 }
@@ -84,11 +92,11 @@ fn not_from_pod(ip: Family, networks: &Networks) -> Option<String> {
 fn arriving(ip: Family, networks: &Networks) -> Vec<String> {
     let from_outside = not_from_pod(ip, networks).unwrap_or_default();
     let external = format!("{from_outside} {}", dispatch(ip, "external"));
-    vec![dispatch(ip, "firewall"), external, dispatch(ip, "services")]
+    vec![spare_control_plane(ip), dispatch(ip, "firewall"), external, dispatch(ip, "services")]
 }
 
 fn from_node(ip: Family) -> Vec<String> {
-    vec![dispatch(ip, "firewall"), dispatch(ip, "services")]
+    vec![spare_control_plane(ip), dispatch(ip, "firewall"), dispatch(ip, "services")]
 }
 
 /// Masquerades the connections whose replies would otherwise not come back through this node.
@@ -112,6 +120,7 @@ fn masquerading(ip: Family, networks: &Networks) -> Vec<String> {
 /// For packets that still have the address of a Service after translation.
 fn unserved(ip: Family, networks: &Networks) -> Vec<String> {
     let mut rules = vec![
+        spare_control_plane(ip),
         format!("{} @no-endpoints-{ip} goto refuse", destination(ip)),
         format!("{ip} daddr @cluster-ips-{ip} goto refuse"),
     ];
@@ -128,6 +137,13 @@ pub(super) fn items(route: &Route) -> Vec<Item> {
         out.element("cluster-ips", address.ip().to_string());
         for endpoint in &route.endpoints.hairpin {
             out.element("hairpin", format!("{0} . {0}", endpoint.ip()));
+        }
+    }
+    if route.service.namespace == "default" && route.service.name == "kubernetes" {
+        for server in &route.endpoints.serving {
+            for port in STORE_PORTS.into_iter().chain([server.port()]) {
+                out.element("control-plane", format!("{} . tcp . {port}", server.ip()));
+            }
         }
     }
     if let Some(sources) = &route.sources {
