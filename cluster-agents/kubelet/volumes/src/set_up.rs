@@ -1,7 +1,8 @@
 //! Sets up one volume of a pod, by its source. Each step can be repeated, and finds what an earlier kubelet has left.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use kstore_agent_machinery::objects::volumes;
 use kstore_kubernetes_types::Rest;
@@ -78,6 +79,8 @@ pub(crate) struct SetUp<'a> {
     pub(crate) spec: &'a Spec,
     pub(crate) dir: &'a PodDir,
     pub(crate) tokens: &'a Tokens,
+    /// The size of each projected volume, by its name.
+    pub(crate) projected_bytes: &'a Mutex<BTreeMap<String, usize>>,
 }
 
 impl SetUp<'_> {

@@ -3,7 +3,7 @@
 //! Invariant: a worker is never aborted, but ends between two volumes. Once it has, nothing is being mounted for the pod.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -47,8 +47,9 @@ impl Handle {
     pub(crate) fn start(node: Arc<ThisNode>, dir: PodDir, pod: &Pod) -> Self {
         let (pod, wanted) = watch::channel(Some(without_status(pod)));
         let (reports, progress) = watch::channel(Progress::default());
-        let (tokens, subscriptions) = Default::default();
-        tokio::spawn(Worker { node, dir, wanted, reports, tokens, subscriptions }.run());
+        let (tokens, projected_bytes, subscriptions) = Default::default();
+        let worker = Worker { node, dir, wanted, reports, tokens, projected_bytes, subscriptions };
+        tokio::spawn(worker.run());
         Self { pod, progress }
     }
 
@@ -95,6 +96,7 @@ struct Worker {
     wanted: watch::Receiver<Option<Arc<Pod>>>,
     reports: watch::Sender<Progress>,
     tokens: Tokens,
+    projected_bytes: Mutex<BTreeMap<String, usize>>,
     subscriptions: BTreeMap<(SourceKind, String), Subscription>,
 }
 
@@ -142,8 +144,14 @@ impl Worker {
             volumes::of_pod(pod).iter().filter(|volume| names.contains(&*volume.name)).collect();
         self.subscribe(pod, &spec, &used);
         self.tokens.forget_due(self.node.clock.now());
-        let set_up =
-            SetUp { node: &self.node, pod, spec: &spec, dir: &self.dir, tokens: &self.tokens };
+        let set_up = SetUp {
+            node: &self.node,
+            pod,
+            spec: &spec,
+            dir: &self.dir,
+            tokens: &self.tokens,
+            projected_bytes: &self.projected_bytes,
+        };
         let mut outcome = Ok(());
         for volume in used {
             if self.wanted.borrow().is_none() {

@@ -25,8 +25,12 @@ const DATA: &str = "..data";
 const NEXT_DATA: &str = "..data_tmp";
 const DIRECTORY_MODE: Mode = Mode::from_raw_mode(0o755);
 
-/// A pod can name one large key thousands of times; a volume with more bytes is refused.
-const BYTES_MOST: usize = 32 << 20;
+/// A pod can name one large key thousands of times, and the memory is charged to the kubelet. So all its volumes together
+/// may take this much.
+const BYTES_MOST: usize = 128 << 20;
+
+/// What each file or directory is taken to cost besides its content.
+const ENTRY_BYTES: usize = 4096;
 
 #[derive(Debug)]
 pub(crate) struct Content {
@@ -40,9 +44,19 @@ pub(crate) struct Content {
 pub(crate) struct Payload {
     files: BTreeMap<PathBuf, Content>,
     bytes: usize,
+    bytes_of_others: usize,
 }
 
 impl Payload {
+    /// No files yet, for a pod whose other volumes take so many bytes.
+    pub(crate) fn beside(bytes_of_others: usize) -> Self {
+        Self { bytes_of_others, ..Self::default() }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Adds a file, in place of an earlier one with that path.
     pub(crate) fn add(&mut self, path: &str, content: Content) -> Result<(), String> {
         let clean: PathBuf =
@@ -56,9 +70,9 @@ impl Payload {
         if let Some((_, fault)) = faults.iter().find(|(applies, _)| *applies) {
             return Err(format!("invalid path: {fault}: {path}"));
         }
-        self.bytes += path.len() + content.data.len();
-        if self.bytes > BYTES_MOST {
-            return Err(format!("the files of the volume exceed {BYTES_MOST} bytes"));
+        self.bytes += clean.iter().count() * ENTRY_BYTES + content.data.len();
+        if self.bytes + self.bytes_of_others > BYTES_MOST {
+            return Err(format!("the projected files of the pod exceed {BYTES_MOST} bytes"));
         }
         self.files.insert(clean, content);
         Ok(())

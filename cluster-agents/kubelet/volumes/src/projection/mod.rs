@@ -58,7 +58,13 @@ impl SetUp<'_> {
         projected: &Projected,
     ) -> Result<Prepared, String> {
         let default_mode = projected.default_mode.unwrap_or(DEFAULT_MODE);
-        let mut collector = Collector { set_up: self, default_mode, payload: Payload::default() };
+        let of_others = locked(self.projected_bytes)
+            .iter()
+            .filter(|(other, _)| *other != name)
+            .map(|(_, bytes)| bytes)
+            .sum();
+        let mut collector =
+            Collector { set_up: self, default_mode, payload: Payload::beside(of_others) };
         for projection in &projected.sources {
             collector.add(projection).await?;
         }
@@ -69,6 +75,7 @@ impl SetUp<'_> {
         let path = self.dir.volume(plugin, name)?;
         let (node, volume, group) = (Arc::clone(self.node), path.clone(), self.spec.fs_group());
         let payload = collector.payload;
+        locked(self.projected_bytes).insert(name.to_owned(), payload.bytes());
         blocking(move || {
             medium.provide(&*node.mounter, &volume, group)?;
             payload.write(&volume, group, node.clock.now())

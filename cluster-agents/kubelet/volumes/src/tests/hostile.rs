@@ -130,6 +130,19 @@ async fn mounts_that_cannot_be_made_safely_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn many_projected_volumes_do_not_fill_the_memory_of_the_node() {
+    let item = json!({"path": "d/".repeat(99) + "f", "fieldRef": {"fieldPath": "metadata.name"}});
+    let volumes =
+        ["a", "b"].map(|name| json!({"name": name, "downwardAPI": {"items": vec![&item; 200]}}));
+    let container = json!({"name": "main", "volumeMounts": [{"name": "a"}, {"name": "b"}]});
+    let pod =
+        json!({"metadata": {"uid": "p"}, "spec": {"volumes": volumes, "containers": [container]}});
+    let pod = serde_json::from_str(&pod.to_string()).unwrap();
+    let error = Machine::new().start().set_up(&pod).await.unwrap_err();
+    assert!(error.contains("\"b\" : the projected files of the pod exceed"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_uid_is_no_path() {
     for uid in ["", ".", "a/b"] {
         assert!(Machine::new().start().remove_pod_dir(uid).await.is_err());
