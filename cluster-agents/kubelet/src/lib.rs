@@ -61,6 +61,7 @@ pub fn run(
         surroundings.client =
             surroundings.client.acting_as(Actor { program: PROGRAM, account: None });
         let options = files::blocking(|| options.prepared()).await?;
+        lower_oom_score().await;
         let runtime = Runtime::connect(&options.container_runtime_endpoint)?;
         let runtime = runtime.with_timeout(options.runtime_request_timeout);
         let checkpoints = Checkpoints::open(options.root_dir.join("pod-checkpoints")).await;
@@ -79,6 +80,14 @@ pub fn run(
             }
         }
     })
+}
+
+/// When memory runs out, the kernel has to kill even a Guaranteed pod (-997) before the kubelet.
+async fn lower_oom_score() {
+    if let Err(error) = files::blocking(|| std::fs::write("/proc/self/oom_score_adj", "-999")).await
+    {
+        tracing::info!(error, "cannot lower the kubelet's OOM score");
+    }
 }
 
 /// Starts all that needs no socket. It runs until the tasks are dropped.
