@@ -4,12 +4,14 @@
 //!   POD_LOGS/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log[.TIME]  ◄──  CONTAINER_LOGS/POD_NAMESPACE_CONTAINER-ID.log
 //! ```
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
 use kstore_agent_machinery::world::kinds::Watched as _;
+use kstore_cri::{Runtime, v1};
 use tracing::warn;
 
 use crate::KubeletOptions;
@@ -97,28 +99,45 @@ pub(crate) fn remove_of_pod(options: &KubeletOptions, uid: &str) -> io::Result<(
     Ok(())
 }
 
+/// Log files by container id.
+type Logs = BTreeMap<String, PathBuf>;
+
 pub(crate) async fn rotate_for_ever(context: Arc<Context>) {
+    let mut logs = Logs::new();
     loop {
         tokio::time::sleep(ROTATION_PERIOD).await;
-        let handles = context.pods.all();
-        let mut due: Vec<_> =
-            handles.iter().flat_map(|pod| pod.report.borrow().alive.clone()).collect();
-        let most = context.options.container_log_max_size;
+        logs = of_running_containers(&context.runtime, logs).await;
+        let (mut due, most) = (logs.clone(), context.options.container_log_max_size);
+        due.retain(|_, log| log.starts_with(&context.options.pod_logs_dir));
         // A log is missing when the kubelet died between renaming and reopening it.
         let due = blocking(move || {
-            due.retain(|run| !fs::metadata(&run.log_path).is_ok_and(|log| log.len() < most));
+            due.retain(|_, log| !fs::metadata(log).is_ok_and(|log| log.len() < most));
             Ok(due)
         });
-        for instance in due.await.unwrap_or_default() {
-            if let Err(error) = rotate(&context, &instance).await {
-                warn!(log = %instance.log_path.display(), error, "cannot rotate a log");
+        for (id, log) in due.await.unwrap_or_default() {
+            if let Err(error) = rotate(&context, &id, log.clone()).await {
+                warn!(log = %log.display(), error, "cannot rotate a log");
             }
         }
     }
 }
 
-async fn rotate(context: &Context, instance: &Instance) -> Result<(), String> {
-    let log = instance.log_path.clone();
+/// Asks the runtime, because no worker reports a container during its postStart hook, or before the API server has answered.
+async fn of_running_containers(runtime: &Runtime, mut known: Logs) -> Logs {
+    let running = v1::ContainerStateValue { state: v1::ContainerState::ContainerRunning.into() };
+    let filter = v1::ContainerFilter { state: Some(running), ..Default::default() };
+    let mut logs = Logs::new();
+    for v1::Container { id, .. } in runtime.list_containers(filter).await.unwrap_or_default() {
+        if let Some(log) = known.remove(&id) {
+            logs.insert(id, log);
+        } else if let Ok(status) = runtime.container_status(&id).await {
+            logs.insert(id, status.log_path.into());
+        }
+    }
+    logs
+}
+
+async fn rotate(context: &Context, id: &str, log: PathBuf) -> Result<(), String> {
     let aside = format!("{}.{}", log.display(), context.clock.now().strftime("%Y%m%d-%H%M%S"));
     // Two of the files are the one that is rotated now and its successor.
     let kept = context.options.container_log_max_files.saturating_sub(2);
@@ -130,7 +149,7 @@ async fn rotate(context: &Context, instance: &Instance) -> Result<(), String> {
         Ok((log, aside))
     })
     .await?;
-    let Err(error) = context.runtime.reopen_container_log(&instance.id).await else {
+    let Err(error) = context.runtime.reopen_container_log(id).await else {
         return Ok(());
     };
     blocking(move || if log.exists() { Ok(None) } else { unless_missing(fs::rename(aside, log)) })

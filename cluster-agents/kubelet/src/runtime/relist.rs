@@ -56,7 +56,11 @@ async fn list(context: &Context) -> Result<Listing, Error> {
     let is_first = context.listing.borrow().is_none();
     for mut sandbox in context.runtime.list_pod_sandboxes(v1::PodSandboxFilter::default()).await? {
         let Some(uid) = sandbox.labels.remove(labels::POD_UID) else { continue };
-        if is_first && let Some(id) = number(&sandbox.annotations, annotation::FIRST_HOST_ID) {
+        // The range of a finished pod may have been given to another since.
+        if is_first
+            && sandbox.state() == v1::PodSandboxState::SandboxReady
+            && let Some(id) = number(&sandbox.annotations, annotation::FIRST_HOST_ID)
+        {
             context.host_ids.restore(&uid, id);
         }
         listing.pods.entry(uid).or_default().insert((sandbox.id, sandbox.state));

@@ -38,6 +38,42 @@ async fn a_job_runs_once_whichever_call_the_kubelet_dies_in() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn logs_are_rotated_by_a_kubelet_that_has_never_reached_the_api_server() {
+    let app = script("app", "echo one; echo two; echo three; echo four; sleep 1000");
+    let mut node = TestNode::with(json!({"containers": [app]})).await;
+    node.api.0.send_modify(|api| api.is_down = true);
+    node.restart().await;
+    pass(15).await;
+    assert_eq!(node.count_files("logs/default_p_p/app"), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn checkpoints_that_cannot_be_created_do_not_keep_the_kubelet_from_starting() {
+    let checkpoints = crate::checkpoints::Checkpoints::open("/dev/null/folder".into()).await;
+    assert!(checkpoints.unwrap().uids().await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finished_pod_does_not_free_the_host_ids_of_its_successor() {
+    let mut node = TestNode::with(json!({"containers": [server("app")]})).await;
+    let mut config = node.double.sandbox_config(&node.sandboxes().await[0]);
+    config.annotations.insert(crate::runtime::annotation::FIRST_HOST_ID.into(), "65536".into());
+    node.api.0.send_modify(|api| api.is_down = true);
+    node.kubelet = None;
+    for uid in ["finished-1", "successor", "finished-2"] {
+        config.metadata.as_mut().unwrap().uid = uid.into();
+        config.labels.extend(kstore_cri::labels::of_pod(uid));
+        let id = node.double.runtime().run_pod_sandbox(config.clone(), "").await.unwrap();
+        if uid != "successor" {
+            node.double.kill_sandbox(&id);
+        }
+    }
+    node.restart().await;
+    pass(3).await;
+    assert_eq!(node.kubelet.as_ref().unwrap().0.host_ids.allocate("successor"), Some(65536));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_eviction_survives_the_kubelet() {
     let mut node = TestNode::with(json!({"containers": [script("app", "sleep 1000")]})).await;
     let pod = node.kubelet.as_ref().unwrap().0.pods.find("p").unwrap();

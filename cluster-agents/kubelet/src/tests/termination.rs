@@ -60,3 +60,16 @@ async fn the_termination_message_falls_back_on_the_log() {
     let node = TestNode::with(json!({"restartPolicy": "Never", "containers": [app]})).await;
     assert_eq!(node.app()["state"]["terminated"]["message"], "sorry\n");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_exits_with_0_when_its_probe_kills_it_is_not_reported_as_terminated() {
+    let probe = json!({"exec": {"command": ["false"]}, "failureThreshold": 1});
+    let app = container("app", json!({"livenessProbe": probe}));
+    let node = TestNode::with(json!({"restartPolicy": "OnFailure", "containers": [app]})).await;
+    node.double.delay("CreateContainer", std::time::Duration::from_secs(5));
+    pass(9).await;
+    assert_eq!(node.app()["state"], json!({"waiting": {"reason": "ContainerCreating"}}));
+    assert_eq!(node.app()["lastState"]["terminated"]["exitCode"], 0);
+    pass(6).await;
+    assert_eq!(node.app()["restartCount"], 1);
+}

@@ -9,7 +9,7 @@ use kstore_objects::schema::time::format_duration;
 use super::Worker;
 use super::retries::Subject;
 use crate::manager::resize;
-use crate::plan::{Goal, Plan, Step, between};
+use crate::plan::{Goal, Plan, Situation, Step, between};
 use crate::pods::{Assignment, Report};
 use crate::status::{self, Facts, RESIZE_IN_PROGRESS, container_statuses};
 
@@ -51,13 +51,23 @@ impl Worker {
             let back_off =
                 plan.back_offs.get(name).filter(|one| error.is_none() || !one.left.is_zero());
             let Some(back_off) = back_off else {
-                return error.map(|error| (name, (error.reason, error.message.clone())));
+                let failure = error.map(|error| (error.reason, error.message.clone()));
+                return Some((name, failure.or_else(|| self.forced_restart(name))?));
             };
             let delay = format_duration(back_off.delay.as_nanos().try_into().ok()?);
             let message = format!("back-off {delay} restarting failed container={name} pod={spec}");
             Some((name, (CRASH_LOOP, message)))
         });
         reasons.collect()
+    }
+
+    /// A container that restarts against its policy is never shown as terminated: the API server would refuse every
+    /// later status in which it runs.
+    fn forced_restart(&self, name: &str) -> Option<(&'static str, String)> {
+        let Situation { spec, observed, checkpoint, .. } = &self.situation;
+        let is_forced = checkpoint.restarting.contains(&observed.latest(name)?.id)
+            && spec.restart_policy(spec.container(name)?) != "Always";
+        is_forced.then_some(("ContainerCreating", String::new()))
     }
 
     fn announce(&self, new: &PodStatus) {
