@@ -333,8 +333,19 @@ fn check_conditions(pod: &Object, at: &Path, errors: &mut FieldErrors) {
     }
 }
 
+/// Whether a rule can start all containers of a pod over, whatever their policies are.
+fn may_restart_all(pod: &Object) -> bool {
+    objects(pod, &["spec", "initContainers"])
+        .chain(objects(pod, &["spec", "containers"]))
+        .flat_map(|container| objects(container, &["restartPolicyRules"]))
+        .any(|rule| object::text(rule, &["action"]) == "RestartAllContainers")
+}
+
 /// A container that ended for good stays ended.
 fn check_states(new: &Object, old: &Object, list: &str, specs: &str, errors: &mut FieldErrors) {
+    if !specs.is_empty() && may_restart_all(old) {
+        return;
+    }
     for (index, before) in objects(old, &["status", list]).enumerate() {
         let Some(end) = object::map(before, &["state", "terminated"]) else { continue };
         let name = object::text(before, &["name"]);
