@@ -20,7 +20,7 @@ has_disk() { eventually says kept in_pod 'cat /data/file'; }
 
 leftovers() {
   on sh -c "grep $data /proc/mounts; nft list tables | grep kstore; ip -o link | grep -E 'kstore|veth'
-    find /sys/fs/cgroup -name kubepods; grep -E 'containerd|pause|sleep' /proc/[0-9]*/comm" 2>/dev/null || true
+    find /sys/fs/cgroup -name kubepods; grep -E 'containerd|pause' /proc/[0-9]*/comm; grep -ax 'sleep.7777.' /proc/[0-9]*/cmdline" 2>/dev/null || true
 }
 is_clean() { ! leftovers | grep .; }
 
@@ -38,7 +38,7 @@ new_lab 1
 
 check "check node names a remedy" fails_with 'MISSING  runc: install' on env PATH=/none "$kstore" check node
 check "without a runtime the node is hollow" starts 'Real pods need containerd, runc, nft' env PATH=/none "${up[@]}"
-check "a deployment is made" kube create deployment keeper --image busybox -- sleep 3600
+check "a deployment is made" kube create deployment keeper --image busybox -- sleep 7777
 stop n1 TERM
 
 check "check node is content" on "$kstore" check node
@@ -65,7 +65,7 @@ check "no process, mount, cgroup, link or rule is left" eventually is_clean
 start_containerd n1
 on rm -r $data
 check "it uses a runtime that is named" starts 'runs containers' "${up[@]}" $named
-check "a deployment is made" kube create deployment keeper --image busybox -- sleep 3600
+check "a deployment is made" kube create deployment keeper --image busybox -- sleep 7777
 check "its pod runs" finds /bin/sh
 stop n1 TERM
 check "another node is refused there" fails_with 'holds pods of somebody else' on "${up[@]}" --data-dir /var/lib/other $named

@@ -110,8 +110,20 @@ fn address<'a>(node: &'a Object, wanted: &str) -> &'a str {
         .map_or("<none>", |address| object::text(address, &["address"]))
 }
 
+/// `podCIDR` is the first of `podCIDRs`. Where they differ, the older field wins.
+fn agree_on_pod_cidrs(spec: &mut Object) {
+    let single = object::text(spec, &["podCIDR"]).to_owned();
+    let first = object::list(spec, &["podCIDRs"]).first().and_then(Value::as_str);
+    match first.unwrap_or_default().to_owned() {
+        first if first == single => {}
+        first if single.is_empty() => object::set(spec, &["podCIDR"], first),
+        _ => object::set(spec, &["podCIDRs"], vec![single]),
+    }
+}
+
 fn default(node: &mut Object) {
     have(node, "spec");
+    agree_on_pod_cidrs(object::map_mut(node, &["spec"]));
     let status = object::map_mut(node, &["status"]);
     if let Some(capacity) = status.get("capacity").filter(|it| it.is_object()).cloned() {
         object::set_default(status, &["allocatable"], capacity);

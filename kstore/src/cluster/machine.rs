@@ -116,6 +116,7 @@ impl Machine {
             name: state.name.clone(),
             address,
             authority: self.directory.read(CA_CERTIFICATE)?,
+            pod_ranges: state.cluster.pod_network_cidr.clone(),
             flags: self.node.clone(),
         };
         node::run(client, settings).await

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use kstore_cluster_agents::Surroundings;
 use kstore_kubelet::KubeletOptions;
 use kstore_kubernetes_client::Client;
@@ -17,7 +17,7 @@ use crate::kubernetes::{NodeAgent, set_flag};
 
 const RETRY: Duration = Duration::from_secs(2);
 
-/// Runs them until one cannot go on.
+/// Runs them until the future is dropped.
 pub(super) async fn run(
     client: Client,
     settings: &Settings,
@@ -26,8 +26,9 @@ pub(super) async fn run(
     if kubelet.cluster_dns.is_empty() {
         kubelet.cluster_dns.extend(dns_address(&client).await);
     }
-    let agents = all(settings, kubelet).map(|agent| supervise(&client, agent));
-    try_join_all(agents).await.map(drop)
+    let agents = all(settings, kubelet)?.map(|agent| supervise(&client, agent));
+    join_all(agents).await;
+    Ok(())
 }
 
 pub(super) fn kubelet_options(
@@ -60,11 +61,20 @@ pub(super) fn kubelet_options(
     Ok(options)
 }
 
-fn all(settings: &Settings, kubelet: KubeletOptions) -> impl Iterator<Item = NodeAgent> {
+fn all(
+    settings: &Settings,
+    kubelet: KubeletOptions,
+) -> Result<impl Iterator<Item = NodeAgent>, String> {
     let Settings { name, flags, .. } = settings;
     let proxy = proxy::Options { node_name: name.clone(), ..Default::default() };
+    let range = |text: &str| text.parse().map_err(|_| format!("{text:?} is no range of addresses"));
     let network = pod_network::Options {
         node_name: name.clone(),
+        cluster_cidrs: settings
+            .pod_ranges
+            .split_terminator(',')
+            .map(range)
+            .collect::<Result<_, _>>()?,
         ipam_dir: settings.dir.join("ipam"),
         cni_conf_dir: flags.cni_conf_dir().to_owned(),
         ..Default::default()
@@ -81,7 +91,7 @@ fn all(settings: &Settings, kubelet: KubeletOptions) -> impl Iterator<Item = Nod
         flags.runs(Part::PodNetwork).then_some(NodeAgent::PodNetwork(network)),
         flags.runs(Part::Dns).then_some(NodeAgent::Dns(dns)),
     ];
-    agents.into_iter().flatten()
+    Ok(agents.into_iter().flatten())
 }
 
 /// The address of the Service kube-dns, as soon as an API server answers.
@@ -95,15 +105,16 @@ async fn dns_address(client: &Client) -> Option<IpAddr> {
     }
 }
 
-/// Starts an agent again after a panic, which must not end a control plane in the same process.
-async fn supervise(client: &Client, agent: NodeAgent) -> Result<(), String> {
+/// Starts an agent again whenever it fails. A control plane in the same process goes on, so the cause can be deleted.
+async fn supervise(client: &Client, agent: NodeAgent) {
     let mut running = JoinSet::new();
     loop {
         running.spawn(agent.clone().run(Surroundings::of(client.clone())));
-        if let Some(Ok(ended)) = running.join_next().await {
-            return ended;
-        }
-        tracing::error!("an agent of the node has panicked, and will start again");
+        let why = match running.join_next().await {
+            Some(Ok(Err(why))) => why,
+            other => format!("{other:?}"),
+        };
+        tracing::error!(why, "an agent of the node has ended, and will start again");
         sleep(RETRY).await;
     }
 }

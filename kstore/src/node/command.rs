@@ -25,10 +25,12 @@ pub(crate) fn help() -> String {
 usage: kstore node --kubeconfig FILE [flags]
 
 A whole node in one process: containerd, kubelet, service proxy, pod network and DNS. kstore up, init
-and join run the same, and take these flags too. Containers go on when it ends; kstore reset removes them.
+and join run the same, and take the flags from --node-name on. Containers go on when it ends;
+kstore reset removes them.
 
   --kubeconfig FILE                  where the API server is, and the node's credentials
   --data-dir DIR                     images, containers and volumes lie in DIR/node (/var/lib/kstore)
+  --cluster-cidr RANGE,...           the addresses of all pods (10.244.0.0/16)
 {}  --log-level LEVEL                  debug, info, warn or error (info)
 
 examples:
@@ -46,6 +48,8 @@ struct Alone {
     kubeconfig: PathBuf,
     #[arg(long, default_value = "/var/lib/kstore")]
     data_dir: PathBuf,
+    #[arg(long, default_value = super::POD_RANGE)]
+    cluster_cidr: String,
     #[arg(long, default_value = "info", value_parser = logs::level)]
     log_level: LevelFilter,
     #[command(flatten)]
@@ -83,6 +87,7 @@ impl Alone {
                 .authorities
                 .clone()
                 .ok_or("the kubeconfig has no certificate authority")?,
+            pod_ranges: self.cluster_cidr,
             flags: self.flags,
         };
         let runtime =

@@ -70,9 +70,13 @@ impl Containerd {
     }
 
     fn configuration(&self, version: &str, flags: &Flags) -> String {
-        let template = match is_version_1(version) {
-            true => include_str!("containerd-1.toml"),
-            false => include_str!("containerd-2.toml"),
+        // `containerd --version` prints name, module, version and revision.
+        let version = version.split(' ').nth(2).unwrap_or_default().trim_start_matches('v');
+        let newest = include_str!("containerd-2.toml");
+        let template = match version.split('.').collect::<Vec<_>>()[..] {
+            ["1", ..] => include_str!("containerd-1.toml").to_owned(),
+            ["2", "0", ..] => newest.replace("bin_dirs = [$CNI_BIN]", "bin_dir = $CNI_BIN"),
+            _ => newest.to_owned(),
         };
         let below = |name| quoted(self.dir.join(name));
         let values = [
@@ -86,7 +90,7 @@ impl Containerd {
             ("$PAUSE", quoted(pause::IMAGE)),
             ("$RESTRICT_OOM", (!preflight::may_lower_oom_scores()).to_string()),
         ];
-        values.iter().fold(template.to_owned(), |text, (name, value)| text.replace(name, value))
+        values.iter().fold(template, |text, (name, value)| text.replace(name, value))
     }
 
     /// Starts the process, and waits until it answers. It is killed when it is dropped.
@@ -165,11 +169,6 @@ impl Containerd {
         };
         open().map_err(failed("open", &self.log))
     }
-}
-
-/// By what `containerd --version` prints: name, module, version, revision.
-fn is_version_1(line: &str) -> bool {
-    line.split(' ').nth(2).is_some_and(|version| version.trim_start_matches('v').starts_with("1."))
 }
 
 /// A string of TOML, whose escapes are JSON's.

@@ -48,6 +48,8 @@ pub(crate) struct Settings {
     pub(crate) address: IpAddr,
     /// The cluster's certificate authority in PEM, by which the kubelet knows API servers.
     pub(crate) authority: String,
+    /// The ranges of all pods, with commas between them. No Node is given a route to other addresses.
+    pub(crate) pod_ranges: String,
     pub(crate) flags: Flags,
 }
 

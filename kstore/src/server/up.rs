@@ -92,6 +92,7 @@ pub(super) async fn run(
         name: flags.name(),
         address: flags.address()?,
         authority: authority.certificate.clone(),
+        pod_ranges: node::POD_RANGE.to_owned(),
         flags: (**flags).clone(),
     };
     let user = format!("system:node:{}", settings.name);
