@@ -205,3 +205,15 @@ fn validate_update(new: &Object, old: &Object, errors: &mut FieldErrors) {
         errors.forbidden(&spec.child("externalID"), "may not be updated");
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn a_node_with_a_single_pod_cidr_is_not_taken_for_one_without() {
+        let mut node = json!({"spec": {"podCIDR": "10.244.9.0/24"}});
+        super::default(node.as_object_mut().unwrap());
+        assert_eq!(node["spec"]["podCIDRs"], json!(["10.244.9.0/24"]));
+    }
+}
