@@ -41,6 +41,7 @@ check "without a runtime the node is hollow" starts 'Real pods need containerd, 
 check "a deployment is made" kube create deployment keeper --image busybox -- sleep 7777
 stop n1 TERM
 
+on sh -c "mkdir $data/node /var/lib/disk && mount --bind /var/lib/disk $data/node" # a disk of its own
 check "check node is content" on "$kstore" check node
 check "with a runtime the node is real" starts_real
 check "the hollow node's pod runs for real" finds /bin/sh
@@ -60,6 +61,7 @@ check "it starts again after a power cut" starts_real
 check "the volume has its file" has_disk
 stop n1 KILL
 check "reset" on "$kstore" reset --force --data-dir $data
+on umount $data/node
 check "no process, mount, cgroup, link or rule is left" eventually is_clean
 
 start_containerd n1

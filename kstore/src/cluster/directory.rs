@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use kstore_host::os::OsDisk;
 use kstore_host::{DirectoryLock, Disk as _, make_directory};
+use kstore_kubelet_volumes::remove_tree;
 use kstore_pki::Pair;
 
 use crate::kubernetes::files;
@@ -94,8 +95,14 @@ impl Directory {
     /// Removes an entry and all below it, if it exists. It follows no link and enters no mount.
     pub(super) fn remove(&self, name: &str) -> Result<(), String> {
         let path = self.path(name);
-        kstore_kubelet_volumes::remove_tree(&path)
-            .map_err(|error| format!("remove {}: {error}", path.display()))
+        let removed = match remove_tree(&path) {
+            // The operator may have given it a disk of its own, which is emptied.
+            Err(error) if error.kind() == std::io::ErrorKind::CrossesDevices => path
+                .read_dir()
+                .and_then(|mut all| all.try_for_each(|entry| remove_tree(&entry?.path()))),
+            removed => removed,
+        };
+        removed.map_err(|error| format!("remove {}: {error}", path.display()))
     }
 }
 

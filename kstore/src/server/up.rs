@@ -13,6 +13,9 @@ use super::greeting;
 use crate::kubernetes::{ApiConfig, Maker, config_of};
 use crate::node;
 
+/// Upstream's kubelet runs no pod on a disk that is 85 % full, as that of a workstation often is.
+const EVICTION: &str = "eviction-hard=memory.available<100Mi,nodefs.available<2Gi,imagefs.available<2Gi,nodefs.inodesFree<5%";
+
 /// The node of `kstore up`.
 #[derive(Debug)]
 pub(crate) enum UpNode {
@@ -26,7 +29,8 @@ pub(crate) enum UpNode {
 
 impl UpNode {
     /// By `--node`, and by what the machine has.
-    pub(super) fn choose(given: &Given, flags: node::Flags) -> Result<Self, String> {
+    pub(super) fn choose(given: &Given, mut flags: node::Flags) -> Result<Self, String> {
+        flags.kubelet_arg.insert(0, EVICTION.to_owned());
         // Pods that were real must not be reported as running by a hollow node.
         let was_real = config::data_dir(given).join("node").exists();
         match given.value("node").unwrap_or("auto") {
