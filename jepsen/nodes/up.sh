@@ -70,5 +70,7 @@ check "it uses a runtime that is named" starts 'runs containers' "${up[@]}" $nam
 check "a deployment is made" kube create deployment keeper --image busybox -- sleep 7777
 check "its pod runs" finds /bin/sh
 stop n1 TERM
+check "a second data directory is refused" fails_with "has the pods of --data-dir $data" on "${up[@]}" --data-dir /var/lib/other
+on rm /run/kstore-node.lock
 check "another node is refused there" fails_with 'holds pods of somebody else' on "${up[@]}" --data-dir /var/lib/other $named
 echo "$passed of $passed pass"

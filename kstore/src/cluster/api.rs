@@ -9,6 +9,8 @@ use kstore_kubernetes_client::Client;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout_at};
 
+pub(super) use crate::node::find;
+
 /// How long a step of `init` or `join` is retried.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -54,15 +56,6 @@ pub(super) async fn call(
 
 pub(super) async fn get(client: &Client, path: &str) -> Result<Value, String> {
     call(client, "GET", path, &Value::Null).await
-}
-
-/// Reads an object that may not exist.
-pub(super) async fn find(client: &Client, path: &str) -> Result<Option<Value>, String> {
-    match rest::exchange(client, "GET", path, &Value::Null).await {
-        Ok(object) => Ok(Some(object)),
-        Err(failure) if failure.kind == FailureKind::NotFound => Ok(None),
-        Err(failure) => Err(failure.message),
-    }
 }
 
 /// Creates or replaces a config map, a secret, or an object of RBAC.

@@ -1,9 +1,5 @@
 //! The authorities of a control plane, and the certificates that it issues to itself.
 
-use std::convert::Infallible;
-use std::time::Duration;
-
-use kstore_host::calendar::DAY;
 use kstore_kubernetes_client::{Client, Config};
 use kstore_pki::kubeconfig::Kubeconfig;
 use kstore_pki::{
@@ -25,10 +21,7 @@ const MASTERS: &str = "system:masters";
 
 /// Seconds for which a member's certificate is valid before and after it is issued.
 const CLOCK_SKEW: i64 = 300;
-const LIFETIME: i64 = 365 * DAY;
-
-/// For how many days a running control plane warns that its certificates will expire.
-const WARNING_DAYS: i64 = 60;
+const LIFETIME: i64 = 365 * 86_400;
 
 /// A certificate that an authority signs.
 #[derive(Debug)]
@@ -148,22 +141,6 @@ pub(super) fn renew_due(directory: &Directory, state: &State) -> Result<(), Stri
     let is_due = |leaf: &&Leaf| leaf.read(directory).is_none_or(|it| it.is_due(now()));
     LEAVES.iter().filter(is_due).try_for_each(|leaf| leaf.renew(directory, state))?;
     if identity(directory, state).is_valid() { Ok(()) } else { issue_to_node(directory, state) }
-}
-
-/// When the first of a control plane's certificates expires.
-pub(super) fn first_expiry(directory: &Directory) -> i64 {
-    LEAVES.iter().filter_map(|leaf| Some(leaf.read(directory)?.not_after)).min().unwrap_or(i64::MAX)
-}
-
-/// A running API server keeps the certificates that it started with, so the operator is asked for a restart.
-pub(super) async fn warn_before(expiry: i64) -> Infallible {
-    loop {
-        tokio::time::sleep(Duration::from_secs(DAY.unsigned_abs())).await;
-        let days_left = (expiry - now()) / DAY;
-        if days_left < WARNING_DAYS {
-            tracing::warn!(days_left, "certificates expire: restart kstore, which renews them");
-        }
-    }
 }
 
 fn issue_to_node(directory: &Directory, state: &State) -> Result<(), String> {

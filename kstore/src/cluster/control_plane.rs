@@ -1,6 +1,7 @@
 //! A control plane: a member, an API server, scheduler and controllers under leader election, and a node.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
 
 use clap::{Args, value_parser};
 use kstore_cluster_agents::{Agents, ControllerOptions, Leadership, SchedulerOptions, controllers};
@@ -8,6 +9,7 @@ use kstore_host::Random as _;
 use kstore_host::os::OsRandom;
 use kstore_kubernetes_client::Client;
 use serde_json::json;
+use tokio::time::sleep;
 
 use super::api::{self, NODES, STEP_TIMEOUT, retry};
 use super::certificates;
@@ -18,6 +20,9 @@ use super::text::say;
 use crate::kubernetes::set_flag;
 use crate::node;
 use crate::server::{self, in_shell};
+
+/// How often a failed node is started again, and a Node is checked for its marks.
+const CHECK_PERIOD: Duration = Duration::from_secs(10);
 
 /// The label and the taint of a control plane's node.
 const ROLE: &str = "node-role.kubernetes.io/control-plane";
@@ -80,7 +85,6 @@ impl ControlPlaneFlags {
     ) -> Result<(), String> {
         let (directory, url) = (&machine.directory, state.plane()?.api_url());
         certificates::renew_due(directory, state)?;
-        let expiry = certificates::first_expiry(directory);
         let admin = certificates::super_admin(directory, &url)?;
         let set_up = async {
             install_add_ons(&admin, &state.cluster.service_cidr).await;
@@ -96,13 +100,18 @@ impl ControlPlaneFlags {
             say(&format!(
                 "{news}This control plane serves on {url}. To use the cluster, type\n\n  export KUBECONFIG={kubeconfig}\n"
             ));
-            match certificates::warn_before(expiry).await {}
+            loop {
+                sleep(CHECK_PERIOD).await;
+                if let Err(why) = self.mark_if_new(&admin, state).await {
+                    tracing::debug!(why, "this node is not marked as a control plane");
+                }
+            }
         };
         let beside = async {
             let client = machine.connect(state)?;
             tokio::select! {
                 failed = set_up => failed,
-                failed = machine.run_node(client, state) => failed,
+                failed = keep_node_running(machine, client, state) => failed,
             }
         };
         server::serve_beside(self.server_config(directory, state)?, Box::pin(beside))
@@ -157,6 +166,15 @@ impl ControlPlaneFlags {
         })
     }
 
+    /// A Node that was deleted registers again without its marks.
+    async fn mark_if_new(&self, admin: &Client, state: &State) -> Result<(), String> {
+        let node = api::get(admin, &format!("{NODES}/{}", state.name)).await?;
+        if node["metadata"]["annotations"][STORE_URL].is_null() {
+            self.mark(admin, state).await?;
+        }
+        Ok(())
+    }
+
     /// Labels and taints the node. It fails until the node has registered.
     async fn mark(&self, admin: &Client, state: &State) -> Result<(), String> {
         let path = format!("{NODES}/{}", state.name);
@@ -175,6 +193,19 @@ impl ControlPlaneFlags {
     }
 }
 
+/// Once the machine has joined, a runtime that cannot start must not cost the store a member.
+async fn keep_node_running(machine: &Machine, client: Client, state: &State) -> Result<(), String> {
+    loop {
+        match machine.run_node(client.clone(), state).await {
+            Err(why) if state.stage == Stage::Complete => {
+                tracing::error!(why, "this control plane runs no pods")
+            }
+            ended => return ended,
+        }
+        sleep(CHECK_PERIOD).await;
+    }
+}
+
 /// It waits for as long as the store has no quorum: the other members need this one to get it back.
 async fn install_add_ons(admin: &Client, service_cidr: &str) {
     let install = async || node::install(admin.clone(), service_cidr).await;
@@ -185,7 +216,9 @@ async fn install_add_ons(admin: &Client, service_cidr: &str) {
 pub(super) fn member_flags(directory: &Directory, state: &State) -> Result<Vec<String>, String> {
     // On an empty directory the first control plane would found a second cluster with the same authority.
     if state.stage == Stage::Complete && directory.is_empty(STORE) {
-        return Err(format!("the member's data in {directory}/{STORE} are gone"));
+        return Err(format!(
+            "the member's data in {directory}/{STORE} are gone: mount their disk, or see docs/node/cluster.md"
+        ));
     }
     let (name, plane) = (&state.name, state.plane()?);
     let members =

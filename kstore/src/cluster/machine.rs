@@ -41,7 +41,7 @@ impl Machine {
     pub(super) fn begin(&self) -> Result<(), String> {
         logs::start(&Logs { level: self.log_level, json: None, outputs: Vec::new() })?;
         match self.kind {
-            NodeKind::Real => preflight(&node::lacks(&self.node)),
+            NodeKind::Real => node::require(&self.node),
             NodeKind::Hollow => Ok(()),
         }
     }

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{FutureExt as _, join};
 use kstore_apiserver::auth::authentication::{Anonymous, DEFAULT_ISSUER, Tokens};
 use kstore_apiserver::housekeeping;
 use kstore_apiserver::http::{Listener, Verifiers};
 use kstore_apiserver::server::{Parts, Rules, Server};
 use kstore_apiserver::storage::Storage;
 use kstore_host::{Clock, Disk, Random};
-use kstore_pki::{Authority, Pair, PublicKey, SigningKey, SubjectNames};
+use kstore_pki::{Authority, Certificate, Pair, PublicKey, SigningKey, SubjectNames, pem};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -129,6 +130,7 @@ impl ApiServer {
         let proxies =
             config.own.front_proxy.authorities.as_ref().map(|_| &*front_proxy.authorities);
         let listener = listener(socket, &keys, proxies)?;
+        let reminder = remind_of_expiry(keys.serving.certificate, Arc::clone(&host.clock));
         let parts = Parts {
             storage,
             clock: host.clock,
@@ -144,8 +146,8 @@ impl ApiServer {
         let server = Server::with_rules(parts, config.rules.clone())?;
         let stop = watch::Sender::new(false);
         let serving = listener.serve(Arc::clone(&server), stop.subscribe());
-        let tasks =
-            vec![tokio::spawn(serving), tokio::spawn(housekeeping::run(Arc::clone(&server)))];
+        let chores = join(housekeeping::run(Arc::clone(&server)), reminder).map(drop);
+        let tasks = vec![tokio::spawn(serving), tokio::spawn(chores)];
         Ok(Self { stop, tasks, server, address })
     }
 
@@ -164,6 +166,25 @@ impl ApiServer {
         }
         for task in self.tasks {
             drop(task.await);
+        }
+    }
+}
+
+/// Certificates are renewed and read only at a start: this asks for one, daily in the last quarter of their life.
+async fn remind_of_expiry(serving: String, clock: Arc<dyn Clock>) {
+    const DAY: u32 = 86_400;
+    let Some(serving) = pem::certificate(&serving).and_then(|der| Certificate::parse(&der)) else {
+        return;
+    };
+    loop {
+        sleep(Duration::from_secs(DAY.into())).await;
+        let now = i64::try_from(clock.wall().as_secs()).unwrap_or(i64::MAX);
+        if serving.is_due(now) {
+            let days_left = (serving.not_after - now) / i64::from(DAY);
+            tracing::error!(
+                days_left,
+                "the API server's certificate expires: restart it, which renews kstore's own"
+            );
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The objects that a cluster with real nodes begins with.
 
 use futures_util::future::BoxFuture;
-use http::Request;
-use kstore_kubernetes_client::{Client, Error};
+use kstore_agent_machinery::rest::{self, FailureKind};
+use kstore_kubernetes_client::Client;
 use serde_json::{Value, json};
 
 const RBAC: &str = "rbac.authorization.k8s.io";
@@ -47,26 +47,22 @@ fn objects(service_range: &str) -> Result<Vec<(&'static str, Value)>, String> {
 }
 
 /// Looks first, since creating a service again fails for its address, not for its name.
-async fn create_if_missing(admin: &Client, collection: &str, object: &Value) -> Result<(), Error> {
+async fn create_if_missing(admin: &Client, collection: &str, object: &Value) -> Result<(), String> {
     let name = object["metadata"]["name"].as_str().unwrap_or_default();
-    if get(admin, &format!("{collection}/{name}")).await?.is_some() {
+    if find(admin, &format!("{collection}/{name}")).await?.is_some() {
         return Ok(());
     }
-    let request = Request::post(collection).header("content-type", "application/json");
-    match admin.text(request.body(object.to_string().into()).map_err(broken)?).await {
-        Err(error) if error.code() != Some(409) => Err(error),
+    match rest::exchange(admin, "POST", collection, object).await {
+        Err(failure) if failure.kind != FailureKind::AlreadyExists => Err(failure.message),
         _ => Ok(()),
     }
 }
 
-/// The object at a path, if there is one.
-pub(super) async fn get(client: &Client, path: &str) -> Result<Option<Value>, Error> {
-    match client.text(Request::get(path).body(Vec::new()).map_err(broken)?).await {
-        Err(error) if error.code() == Some(404) => Ok(None),
-        text => serde_json::from_str(&text?).map_err(broken),
+/// Reads an object that may not exist.
+pub(crate) async fn find(client: &Client, path: &str) -> Result<Option<Value>, String> {
+    match rest::exchange(client, "GET", path, &Value::Null).await {
+        Ok(object) => Ok(Some(object)),
+        Err(failure) if failure.kind == FailureKind::NotFound => Ok(None),
+        Err(failure) => Err(failure.message),
     }
-}
-
-fn broken(error: impl ToString) -> Error {
-    Error::Broken(error.to_string())
 }

@@ -97,7 +97,7 @@ fn all(
 /// The address of the Service kube-dns, as soon as an API server answers.
 async fn dns_address(client: &Client) -> Option<IpAddr> {
     loop {
-        match addons::get(client, addons::DNS_SERVICE).await {
+        match addons::find(client, addons::DNS_SERVICE).await {
             Ok(service) => return service?["spec"]["clusterIP"].as_str()?.parse().ok(),
             Err(error) => tracing::warn!(%error, "the node waits for the API server"),
         }

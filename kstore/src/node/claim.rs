@@ -1,7 +1,9 @@
 //! What a node takes for itself. A kubelet removes every pod that it does not know, so it must not get at another's.
 
+use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -88,6 +90,33 @@ pub(super) fn lock_machine() -> Result<File, String> {
     let file = file.map_err(failed("open", Path::new(LOCK)))?;
     file.try_lock().map_err(|_| "a node is running on this machine: stop it first")?;
     Ok(file)
+}
+
+/// Whether `dir` is a node's directory.
+pub(crate) fn is_in(dir: &Path) -> bool {
+    dir.join(FILE).exists()
+}
+
+/// The directory of the node that has run since the machine booted. Its containers may still do.
+pub(super) fn owner() -> Option<PathBuf> {
+    let dir = PathBuf::from(OsString::from_vec(fs::read(LOCK).ok()?));
+    (dir.is_absolute() && is_in(&dir)).then_some(dir)
+}
+
+/// The data directory of that node.
+pub(crate) fn current_data_dir() -> Option<PathBuf> {
+    Some(owner()?.parent()?.to_owned())
+}
+
+/// Makes the node in `dir` the machine's, unless another one is.
+pub(super) fn own_machine(dir: &Path) -> Result<(), String> {
+    if let Some(other) = current_data_dir().filter(|_| owner().as_deref() != Some(dir)) {
+        let other = other.display();
+        return Err(format!(
+            "this machine has the pods of --data-dir {other}: use that, or reset it"
+        ));
+    }
+    fs::write(LOCK, dir.as_os_str().as_encoded_bytes()).map_err(failed("write", Path::new(LOCK)))
 }
 
 /// Makes the node's directory, and returns its path without links. Pods in user namespaces must be able to pass

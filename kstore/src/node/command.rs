@@ -28,7 +28,7 @@ A whole node in one process: containerd, kubelet, service proxy, pod network and
 and join run the same, and take the flags from --node-name on. Containers go on when it ends;
 kstore reset removes them.
 
-  --kubeconfig FILE                  where the API server is, and the node's credentials
+  --kubeconfig FILE                  where the API server is, and the node's credentials (not rotated)
   --data-dir DIR                     images, containers and volumes lie in DIR/node (/var/lib/kstore)
   --cluster-cidr RANGE,...           the addresses of all pods (10.244.0.0/16)
 {}  --log-level LEVEL                  debug, info, warn or error (info)

@@ -29,7 +29,8 @@ use futures_util::future::BoxFuture;
 use kstore_cri::Runtime;
 use kstore_kubernetes_client::Client;
 
-pub(crate) use addons::install;
+pub(crate) use addons::{find, install};
+pub(crate) use claim::{current_data_dir, is_in};
 pub(crate) use command::{check, help, run_alone};
 pub(crate) use flags::Flags;
 pub(crate) use preflight::{lacks, require};
@@ -65,6 +66,7 @@ pub(crate) fn run(client: Client, settings: Settings) -> Running {
 pub(crate) async fn start(client: Client, mut settings: Settings) -> Result<Running, String> {
     let lock = claim::lock_machine()?;
     settings.dir = claim::make_dir(&settings.dir)?;
+    claim::own_machine(&settings.dir)?;
     let containerd = Containerd::below(&settings.dir);
     let named = settings.flags.container_runtime_endpoint.as_ref();
     let kubelet = agents::kubelet_options(&settings, named.unwrap_or(&containerd.endpoint()))?;
@@ -95,6 +97,10 @@ pub(crate) fn reset(dir: &Path) -> BoxFuture<'static, Result<(), String>> {
         let Some(claim) = Claim::read(&dir)? else { return Ok(()) };
         let _lock = claim::lock_machine()?;
         let dir = dir.canonicalize().map_err(failed("find", &dir))?;
+        if claim::owner().is_some_and(|owner| owner != dir) {
+            // What runs on this machine is another node's.
+            return Ok(());
+        }
         match &claim.runtime {
             Some(endpoint) => remove_pods(endpoint).await?,
             None => {

@@ -100,9 +100,11 @@ impl Join {
             self.is_control_plane.then(|| self.control_plane.addresses(machine)).transpose()?;
         let bootstrap = self.discover().await?;
         let client = Client::new(&bootstrap)?;
+        // A worker that joins again keeps its name, to which its volumes are bound.
+        let earlier = State::find(directory)?.filter(|_| machine.node.node_name.is_none());
         let mut state = State {
             stage: Stage::Preparing,
-            name: machine.node.name(),
+            name: earlier.map_or_else(|| machine.node.name(), |state| state.name),
             cluster: ClusterConfiguration::download(&client)
                 .await
                 .map_err(|why| format!("read kubeadm-config: {why}"))?,

@@ -21,9 +21,6 @@ images, network rules, keys and the store's data are deleted; other files in the
 Stop kstore before; only a control plane that leaves others behind ends by itself.
 In a directory of kstore up or kstore node it removes the node alone.";
 
-/// The file that shows a directory to be a node's.
-const NODE_CLAIM: &str = "node/node.json";
-
 /// How long a running control plane may take to notice that it was removed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -51,10 +48,13 @@ impl Reset {
         if let Some(state) = State::find(directory)? {
             return self.reset_machine(state);
         }
-        if directory.find(NODE_CLAIM)?.is_some() {
+        if node::is_in(&directory.path(NODE)) {
             return self.reset_node();
         }
         say(&format!("Nothing to reset in {directory}.\n"));
+        if let Some(other) = node::current_data_dir() {
+            say(&format!("This machine's node has --data-dir {}.\n", other.display()));
+        }
         Ok(())
     }
 
@@ -68,6 +68,16 @@ impl Reset {
 
     fn reset_machine(&self, mut state: State) -> Result<(), String> {
         let directory = &self.directory;
+        match &state.control_plane {
+            Some(plane) if state.stage == Stage::Preparing && !state.is_founder() => say(&format!(
+                "The join was not finished. If kstore member list shows {}, remove that member.\n",
+                plane.peer_url()
+            )),
+            Some(_) if !self.force => {
+                say("If this is the last control plane, the whole cluster is lost.\n")
+            }
+            _ => {}
+        }
         self.confirm("pods, volumes, images, keys and store")?;
         let is_member = state.control_plane.is_some()
             && matches!(state.stage, Stage::Prepared | Stage::Complete);

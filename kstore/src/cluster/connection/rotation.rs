@@ -145,6 +145,12 @@ pub(super) async fn run(router: Arc<Router>, identity: NodeIdentity) {
         if now() >= rotation_time(&certificate) {
             match rotate(&router, identity.clone(), configured.clone()).await {
                 Ok(()) => tracing::info!("the node's client certificate is rotated"),
+                Err(why) if now() > certificate.not_after => {
+                    tracing::error!(
+                        why,
+                        "the node's certificate has expired: join again with a new token"
+                    );
+                }
                 Err(why) => tracing::error!(why, "the node's client certificate is not rotated"),
             }
         }
