@@ -913,6 +913,39 @@ fn a_node_ends_and_reports_its_own_pods_only() {
 }
 
 #[test]
+fn a_node_asks_for_the_audiences_of_its_pods_csi_drivers() {
+    let mut world = with_nodes();
+    let mut put = |group, resource, namespace: &str, name: &str, spec: Value| {
+        let metadata = json!({"namespace": namespace, "name": name, "uid": "u"});
+        world.put(
+            Resource { group, name: resource },
+            object(json!({"metadata": metadata, "spec": spec})),
+        );
+    };
+    let volumes = json!([{"csi": {"driver": "a"}}, {"persistentVolumeClaim": {"claimName": "c"}}]);
+    put("", "pods", "ns", "q", json!({"nodeName": "n1", "volumes": volumes}));
+    put("", "persistentvolumeclaims", "ns", "c", json!({"volumeName": "v"}));
+    put("", "persistentvolumes", "", "v", json!({"csi": {"driver": "b"}}));
+    let drivers = ["a", "b", "unused"];
+    for name in drivers {
+        put(
+            "storage.k8s.io",
+            "csidrivers",
+            "",
+            name,
+            json!({"tokenRequests": [{"audience": name}]}),
+        );
+    }
+    let allowed = drivers.map(|audience| {
+        let bound = json!({"apiVersion": "v1", "kind": "Pod", "name": "q", "uid": "u"});
+        let spec = json!({"boundObjectRef": bound, "audiences": [audience]});
+        let ask = Ask::create(core("serviceaccounts"), json!({"spec": spec}));
+        Ask { name: "default", ..ask.part("token") }.node("n1").run(&world).is_ok()
+    });
+    assert_eq!(allowed, [true, true, false]);
+}
+
+#[test]
 fn a_node_asks_for_tokens_of_its_pods_only() {
     let world = with_nodes();
     let ask = |bound: Value, audiences: Value| {

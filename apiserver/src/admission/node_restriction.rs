@@ -5,7 +5,7 @@
 
 use kstore_objects::object::{self, Object};
 use kstore_objects::pod_refs::references;
-use kstore_objects::status::Status;
+use kstore_objects::status::{Resource, Status};
 use serde_json::Value;
 
 use super::{Operation, Request};
@@ -348,11 +348,11 @@ async fn token(node: &str, request: &Request<'_>, lookup: &dyn Lookup) -> Answer
     refuse_unless(runs_on(&pod, node), request, || {
         "node requested token bound to a pod scheduled on a different node".to_owned()
     })?;
-    audience(&pod, request)
+    audience(&pod, request, lookup).await
 }
 
-/// A node may ask for the audiences that the pod's volumes name, and for those that it is allowed.
-fn audience(pod: &Object, request: &Request<'_>) -> Answer<()> {
+/// A node may ask for the audiences that the pod's volumes or their drivers name, and for those that it is allowed.
+async fn audience(pod: &Object, request: &Request<'_>, lookup: &dyn Lookup) -> Answer<()> {
     let asked = match object::list(request.sent(), &["spec", "audiences"]) {
         [] => "",
         [one] => one.as_str().unwrap_or_default(),
@@ -373,7 +373,9 @@ fn audience(pod: &Object, request: &Request<'_>) -> Answer<()> {
         name: request.name.to_owned(),
         ..Attributes::default()
     };
-    let allowed = named || matches!((request.authorise)(&may), Decision::Allowed(_));
+    let allowed = named
+        || a_driver_requests(asked, pod, request.namespace, lookup).await?
+        || matches!((request.authorise)(&may), Decision::Allowed(_));
     refuse_unless(allowed, request, || {
         format!(
             "audience {} not found in pod spec volume, {} is not authorized to request tokens for \
@@ -382,6 +384,45 @@ fn audience(pod: &Object, request: &Request<'_>) -> Answer<()> {
             request.user.name
         )
     })
+}
+
+/// Whether the CSI driver of one of the pod's volumes has the audience in its `tokenRequests`.
+async fn a_driver_requests(
+    audience: &str,
+    pod: &Object,
+    namespace: &str,
+    lookup: &dyn Lookup,
+) -> Answer<bool> {
+    let mut drivers: Vec<String> = object::list(pod, &["spec", "volumes"])
+        .iter()
+        .filter_map(|volume| volume["csi"]["driver"].as_str().map(str::to_owned))
+        .collect();
+    for named in references(pod, namespace) {
+        if named.resource == "persistentvolumeclaims" {
+            drivers.extend(driver_of_claim(namespace, &named.name, lookup).await?);
+        }
+    }
+    for name in drivers {
+        let resource = Resource { group: "storage.k8s.io", name: "csidrivers" };
+        let Some(driver) = lookup.get(resource, "", &name).await? else { continue };
+        let requests = object::list(&driver, &["spec", "tokenRequests"]);
+        if requests.iter().any(|token| token["audience"].as_str().unwrap_or_default() == audience) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn driver_of_claim(
+    namespace: &str,
+    name: &str,
+    lookup: &dyn Lookup,
+) -> Answer<Option<String>> {
+    let claim = lookup.get(core("persistentvolumeclaims"), namespace, name).await?;
+    let Some(claim) = claim else { return Ok(None) };
+    let name = object::text(&claim, &["spec", "volumeName"]);
+    let volume = lookup.get(core("persistentvolumes"), "", name).await?;
+    Ok(volume.map(|volume| object::text(&volume, &["spec", "csi", "driver"]).to_owned()))
 }
 
 fn lease(node: &str, request: &Request<'_>) -> Answer<()> {
