@@ -97,7 +97,7 @@ impl Directory {
         let path = self.path(name);
         let removed = match remove_tree(&path) {
             // The operator may have given it a disk of its own, which is emptied.
-            Err(error) if error.kind() == ErrorKind::CrossesDevices => path
+            Err(error) if error.kind() == io::ErrorKind::CrossesDevices => path
                 .read_dir()
                 .and_then(|mut all| all.try_for_each(|entry| remove_tree(&entry?.path()))),
             removed => removed,
