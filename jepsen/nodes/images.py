@@ -98,8 +98,8 @@ def busybox_layer():
 
 
 def tools_layer():
-    # Debian's busybox prefers its applets to programs of the same name, so timeout must not be its own.
-    layer = Layer().program("/usr/bin/nc", "nc.openbsd")
+    # Debian's busybox prefers its applets to programs of the same name, so sh and timeout must not be its own.
+    layer = Layer().link("/bin/sh", "bash").program("/usr/bin/nc", "nc.openbsd")
     for name in "curl", "dig", "getent", "nslookup", "ss", "timeout":
         layer.program(f"/usr/bin/{name}", name)
     return layer.store()
@@ -120,8 +120,9 @@ def agnhost_layer(peers):
 
 
 def conformance_images(base, peers):
-    # The shell of Debian's busybox drops variables with names like `data-1`, which two tests look for.
-    shell = [base, Layer().program("/bin/bash", "bash").link("/bin/sh", "bash").store()]
+    # The shell of Debian's busybox drops variables with names like `data-1`, which some tests look for.
+    # Those say `sh` and get bash. Another says `/bin/sh` and wants an error in busybox's words.
+    shell = [base, Layer().program("/bin/bash", "bash").link("/usr/bin/sh", "/bin/bash").store()]
     image("busybox:1.37.0-1", shell, Cmd=["sh"])
     tools = [*shell, tools_layer()]
     agnhost = [*tools, agnhost_layer(peers)]
