@@ -87,7 +87,6 @@ impl ControlPlaneFlags {
         certificates::renew_due(directory, state)?;
         let admin = certificates::super_admin(directory, &url)?;
         let set_up = async {
-            install_add_ons(&admin, &state.cluster.service_cidr).await;
             let mut news = String::new();
             if state.stage != Stage::Complete {
                 let (configure, mark) =
@@ -108,6 +107,8 @@ impl ControlPlaneFlags {
             }
         };
         let beside = async {
+            // Before the node, which reads the address of the Service kube-dns only when it starts.
+            install_add_ons(&admin, &state.cluster.service_cidr).await;
             let client = machine.connect(state)?;
             tokio::select! {
                 failed = set_up => failed,
