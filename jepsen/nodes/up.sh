@@ -57,6 +57,7 @@ done
 lab power n1 off
 lab power n1 on
 check "real pods do not turn hollow" fails_with 'real pods need containerd' on env PATH=/none "${up[@]}"
+on mount --bind /var/lib/disk $data/node
 check "it starts again after a power cut" starts_real
 check "the volume has its file" has_disk
 stop n1 KILL

@@ -32,7 +32,7 @@ impl UpNode {
     pub(super) fn choose(given: &Given, mut flags: node::Flags) -> Result<Self, String> {
         flags.kubelet_arg.insert(0, EVICTION.to_owned());
         // Pods that were real must not be reported as running by a hollow node.
-        let was_real = node::is_in(&config::data_dir(given).join("node"));
+        let was_real = config::data_dir(given).join("node").exists();
         match given.value("node").unwrap_or("auto") {
             "none" => Ok(Self::Absent),
             "hollow" => Ok(Self::Hollow { lacks: Vec::new() }),

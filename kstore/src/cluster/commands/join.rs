@@ -10,7 +10,7 @@ use kstore_kubernetes_client::{Client, Config, Credentials};
 use crate::cluster::api::{self, NODES, STEP_TIMEOUT, retry};
 use crate::cluster::configuration::ClusterConfiguration;
 use crate::cluster::control_plane::{ControlPlaneFlags, store_urls};
-use crate::cluster::directory::{CA_CERTIFICATE, STATE};
+use crate::cluster::directory::{CA_CERTIFICATE, NODE, STATE};
 use crate::cluster::discovery::{self, Pin};
 use crate::cluster::machine::{Machine, identity};
 use crate::cluster::state::{ControlPlane, Stage, State};
@@ -101,7 +101,8 @@ impl Join {
         let bootstrap = self.discover().await?;
         let client = Client::new(&bootstrap)?;
         // A worker that joins again keeps its name, to which its volumes are bound.
-        let earlier = State::find(directory)?.filter(|_| machine.node.node_name.is_none());
+        let earlier = State::find(directory)?
+            .filter(|_| directory.has(NODE) && machine.node.node_name.is_none());
         let mut state = State {
             stage: Stage::Preparing,
             name: earlier.map_or_else(|| machine.node.name(), |state| state.name),
