@@ -20,7 +20,8 @@ impl Check for Ownership {
                 format_args!("{object} leaves {left} objects"),
             );
         }
-        if !write.is_by_account("generic-garbage-collector") {
+        // The API server removes an IPAddress in the commit that removes its Service.
+        if !write.is_by_account("generic-garbage-collector") || object.kind() == "IPAddress" {
             return;
         }
         if write.deletes() {

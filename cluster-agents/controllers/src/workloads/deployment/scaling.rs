@@ -12,8 +12,11 @@ impl Plan<'_> {
     /// Whether the deployment has been scaled since its sets were sized.
     pub(super) fn is_scaled(&self) -> bool {
         let wanted = self.wanted();
-        let mut active = self.all().filter(|set| rollout::size(set) > 0);
-        active.any(|set| rollout::number_annotation(set, DESIRED).is_some_and(|n| n != wanted))
+        let active = || self.all().filter(|set| rollout::size(set) > 0);
+        // Only a rolling update shares pods among sets. Recreate would wait for that for ever.
+        (rollout::is_rolling(self.before) || active().count() == 1)
+            && active()
+                .any(|set| rollout::number_annotation(set, DESIRED).is_some_and(|n| n != wanted))
     }
 
     /// Sizes the new set up (or down, if fewer pods are wanted); whether that changed anything.

@@ -159,6 +159,21 @@ fn a_lost_status_does_not_leave_the_success_of_the_rollout_before() {
 }
 
 #[test]
+fn a_rollout_that_is_scaled_and_changed_to_recreate_is_not_stuck() {
+    let mut server = cluster();
+    server.put(deployment("web", 2, &rolling(&json!(1), &json!(0))));
+    server.settle(&mut controllers());
+    let mut broken = template("x:2");
+    broken["metadata"]["annotations"] = json!({"hollow.kstore.io/ready": "false"});
+    server.patch("Deployment", "web", &json!({"spec": {"template": broken}}));
+    server.settle(&mut controllers());
+    let strategy = json!({"type": "Recreate", "rollingUpdate": null});
+    server.patch("Deployment", "web", &json!({"spec": {"replicas": 4, "strategy": strategy}}));
+    server.settle(&mut controllers());
+    assert_eq!(pods_of(&server), vec!["x:2"; 4]);
+}
+
+#[test]
 fn a_paused_deployment_is_scaled_and_not_rolled() {
     let mut server = cluster();
     server.put(deployment("web", 2, &rolling(&json!(1), &json!(0))));
