@@ -77,7 +77,7 @@ fn launch(data: &Path, secure: u16, peer: u16) -> Child {
     let program = std::env::var("KSTORE").expect("KSTORE names the program that is tested");
     let peer = format!("http://127.0.0.1:{peer}");
     let mut process = Command::new(program)
-        .arg("up")
+        .args(["up", "--node=hollow"])
         .arg(format!("--data-dir={}", data.display()))
         .arg(format!("--secure-port={secure}"))
         .arg(format!("--listen-peer-urls={peer}"))
